@@ -181,8 +181,6 @@ spec:
     spec:
       serviceAccountName: fairlead-operator
       terminationGracePeriodSeconds: 30
-      nodeSelector:
-        kubernetes.io/arch: amd64
       securityContext:
         runAsNonRoot: true
         runAsGroup: 65532

@@ -43,9 +43,7 @@ resources:
   limits:
     memory: 256Mi
 
-# The images are built for x86-64 only.
-nodeSelector:
-  kubernetes.io/arch: amd64
+nodeSelector: {}  # With an image tagged 0.1.0, kubernetes.io/arch defaults to amd64.
 tolerations: []
 affinity: {}  # Replaces the default pod anti-affinity.
 priorityClassName: ""

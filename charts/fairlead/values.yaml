@@ -4,7 +4,7 @@ name: ""
 # The FairleadCluster spec. Any field can be set; docs/kubernetes/fields.md describes the effect of changing each.
 spec:
   # replicas: 3  # Voting members, 0 to 7. If unset, the cluster starts with 3 and `kubectl scale` controls the size.
-  # image: registry.example.com/fairlead:0.1.0  # Defaults to the operator's serverImage.
+  # image: registry.example.com/fairlead:0.2.0  # Defaults to the operator's serverImage.
   # resources:  # Per member.
   #   requests: {cpu: 500m, memory: 1Gi}
   #   limits: {memory: 2Gi}
@@ -77,8 +77,7 @@ proxy:
     requests:
       cpu: 20m
       memory: 32Mi
-  nodeSelector:  # The images are built for x86-64 only.
-    kubernetes.io/arch: amd64
+  nodeSelector: {}  # With an image tagged 0.1.0, kubernetes.io/arch defaults to amd64.
   tolerations: []
 
 # These apply only to the proxies. For members, set them in the operator chart.

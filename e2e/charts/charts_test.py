@@ -123,6 +123,22 @@ def test_one_value_sets_the_registry():
     assert images(CLUSTER, proxy, "--set=spec.image=a/b:1,proxy.image=c/d:2") == {"c/d:2"}
 
 
+@each_chart
+def test_only_old_images_are_restricted_to_amd64(chart):
+    key, old = ("proxy.nodeSelector", "spec.image=a/b:0.1.0") if chart == CLUSTER else ("nodeSelector", "image.tag=0.1.0")
+
+    def selector(labels: Json | None, *flags: str) -> Json | None:
+        enable = ["--set=proxy.enabled=true"] if chart == CLUSTER else []
+        text = template(chart, f"--set-json={key}={json.dumps(labels)}", *enable, *flags)
+        return next(body for body in objects(text) if containers(body))["spec"]["template"]["spec"].get("nodeSelector")
+
+    arch = "kubernetes.io/arch"
+    assert [selector(labels) for labels in ({}, None, {arch: None})] == [None] * 3
+    assert selector({arch: None, "role": ""}) == {"role": ""}
+    assert selector({"disk": "ssd"}, f"--set={old}") == {arch: "amd64", "disk": "ssd"}
+    assert selector({arch: "arm64"}, f"--set={old}") == {arch: "arm64"}
+
+
 def test_proxies_follow_the_members():
     flag, proxy = "--endpoints-auto-sync-interval=", "--set=proxy.enabled=true"
     assert flag in template(CLUSTER, proxy)

@@ -24,3 +24,16 @@ annotations:
 {{- end }}
 {{- $image }}
 {{- end }}
+
+{{/* Takes (list SELECTOR IMAGE) and renders the node labels. Images of 0.1.0 exist only for amd64. A null value removes a label. */}}
+{{- define "fairlead-operator.nodeSelector" -}}
+{{- $labels := contains ":0.1.0" (index . 1) | ternary (dict "kubernetes.io/arch" "amd64") dict }}
+{{- range $name, $value := index . 0 }}
+{{- if kindIs "invalid" $value }}
+{{- $_ := unset $labels $name }}
+{{- else }}
+{{- $_ := set $labels $name $value }}
+{{- end }}
+{{- end }}
+{{- with $labels }}{{ toYaml . }}{{ end }}
+{{- end }}

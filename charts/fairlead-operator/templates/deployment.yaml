@@ -32,9 +32,10 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      {{- with .Values.nodeSelector }}
+      {{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
+      {{- with include "fairlead-operator.nodeSelector" (list .Values.nodeSelector $image) }}
       nodeSelector:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations:
@@ -63,7 +64,6 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        {{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
         {{- $serverImage := .Values.serverImage | default (printf "fairlead:%s" .Chart.AppVersion) }}
         image: {{ include "fairlead-operator.image" (list $image (.Values.image.registry | default .Values.imageRegistry)) }}
         imagePullPolicy: IfNotPresent

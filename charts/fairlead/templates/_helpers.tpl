@@ -34,3 +34,16 @@ fairlead.io/cluster: {{ include "fairlead.name" . }}
 app.kubernetes.io/name: fairlead-proxy
 app.kubernetes.io/instance: {{ include "fairlead.name" . }}
 {{- end }}
+
+{{/* Takes (list SELECTOR IMAGE) and renders the node labels. Images of 0.1.0 exist only for amd64. A null value removes a label. */}}
+{{- define "fairlead.nodeSelector" -}}
+{{- $labels := contains ":0.1.0" (index . 1) | ternary (dict "kubernetes.io/arch" "amd64") dict }}
+{{- range $name, $value := index . 0 }}
+{{- if kindIs "invalid" $value }}
+{{- $_ := unset $labels $name }}
+{{- else }}
+{{- $_ := set $labels $name $value }}
+{{- end }}
+{{- end }}
+{{- with $labels }}{{ toYaml . }}{{ end }}
+{{- end }}

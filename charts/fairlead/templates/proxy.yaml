@@ -42,9 +42,10 @@ spec:
       imagePullSecrets:
       {{- toYaml . | nindent 6 }}
       {{- end }}
-      {{- with .Values.proxy.nodeSelector }}
+      {{- $image := .Values.proxy.image | default .Values.spec.image | default (printf "%s/fairlead:%s" .Values.imageRegistry .Chart.AppVersion) }}
+      {{- with include "fairlead.nodeSelector" (list .Values.proxy.nodeSelector $image) }}
       nodeSelector:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       {{- with .Values.proxy.tolerations }}
       tolerations:
@@ -59,7 +60,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: proxy
-        image: {{ .Values.proxy.image | default .Values.spec.image | default (printf "%s/fairlead:%s" .Values.imageRegistry .Chart.AppVersion) }}
+        image: {{ $image }}
         imagePullPolicy: IfNotPresent
         args:
         - grpc-proxy

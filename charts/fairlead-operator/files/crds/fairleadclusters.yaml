@@ -97,7 +97,7 @@ spec:
                 type: object
                 properties:
                   nodeSelector:
-                    description: Required node labels. kubernetes.io/arch defaults to amd64.
+                    description: Required node labels. For Fairlead 0.1.0, kubernetes.io/arch defaults to amd64.
                     type: object
                     maxProperties: 32
                     additionalProperties: {type: string, maxLength: 63}
@@ -225,7 +225,7 @@ spec:
                     maxProperties: 64
                     additionalProperties: {type: string, maxLength: 4096}
               tls:
-                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change takes effect without a restart.
+                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change needs no restart, except that adding or removing TLS replaces the pods one at a time.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.secretName) == (self.mode == 'Secret')"
