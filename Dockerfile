@@ -1,19 +1,19 @@
 # syntax=docker/dockerfile:1
-# Two images from one build:
+# Two images, for amd64 or arm64:
 #   docker build --target server   -t fairlead .
 #   docker build --target operator -t fairlead-operator .
-# Each holds its programs with the shared libraries they ask for, the list of Debian packages that these are from, and hardly anything
-# else (e2e/image/rootfs.sh): the server's fairleadctl too, also under the names etcdctl and etcdutl, and the operator's time zones.
-# It runs as user 65532, also with a read-only root file system; the server keeps its data in /var/lib/fairlead.
+# Add --build-arg FAIRLEAD_COMMIT=$(git rev-parse --short=12 HEAD) to set the commit that --version prints.
+# e2e/image/rootfs.py selects their files. They run as user 65532, also with a read-only root file system.
 
-FROM debian:bookworm-slim AS build
+ARG DEBIAN_SUITE=bookworm
+FROM debian:${DEBIAN_SUITE}-slim AS build
 COPY dev /src/dev
 COPY tools/dev/common.sh tools/dev/requirements.sh tools/dev/setup.sh tools/dev/toolchain.sh /src/tools/dev/
 RUN /src/dev setup --build
 COPY . /src
-RUN cd /src && CI=true ./dev build
-RUN cd /src && e2e/image/rootfs.sh server build/bin /rootfs/server \
- && e2e/image/rootfs.sh operator build/bin /rootfs/operator
+WORKDIR /src
+ARG FAIRLEAD_COMMIT
+RUN CI=true ./dev build fairlead fairleadctl && python3 e2e/image/rootfs.py server build/bin /rootfs/server
 
 FROM scratch AS server
 COPY --from=build /rootfs/server /
@@ -28,8 +28,12 @@ VOLUME /var/lib/fairlead
 EXPOSE 2379 2380
 ENTRYPOINT ["fairlead"]
 
+FROM build AS build-operator
+ARG FAIRLEAD_COMMIT
+RUN CI=true ./dev build fairlead-operator && python3 e2e/image/rootfs.py operator build/bin /rootfs/operator
+
 FROM scratch AS operator
-COPY --from=build /rootfs/operator /
+COPY --from=build-operator /rootfs/operator /
 ENV PATH=/usr/local/bin
 USER 65532:65532
 WORKDIR /

@@ -1,11 +1,12 @@
-# A three-member test cluster on one machine. Build the image with `./dev image` and load it with `docker load`.
-#   docker compose -f packaging/compose.yaml up -d
+# A three-member test cluster on one machine. It needs only Docker. Omit --build to use an image loaded from `./dev image`.
+#   docker compose -f packaging/compose.yaml up -d --build
 #   docker compose -f packaging/compose.yaml exec m1 fairleadctl status
 #   docker compose -f packaging/compose.yaml down        (with -v: deletes the data, too)
 name: fairlead
 
 x-member: &member
   image: localhost/fairlead:dev
+  pull_policy: never
   restart: unless-stopped
   environment:
     ETCD_INITIAL_CLUSTER: m1=http://m1:2380,m2=http://m2:2380,m3=http://m3:2380
@@ -13,6 +14,7 @@ x-member: &member
 services:
   m1:
     <<: *member
+    build: {context: .., target: server}  # All members use this image.
     hostname: m1
     command: --name=m1 --initial-advertise-peer-urls=http://m1:2380 --advertise-client-urls=http://m1:2379
     ports: ["127.0.0.1:2379:2379"]

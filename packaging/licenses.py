@@ -1,32 +1,58 @@
 #!/usr/bin/env python3
-"""licenses.py BUILD TREE LIBRARY...: writes the licences of the Debian packages in the release archive to TREE/licenses.
+"""licenses.py BUILD DIRECTORY TARGET...: finds the Debian packages that were compiled into programs, as static libraries or headers.
 
-It covers the package of each shared LIBRARY, and the packages compiled into the programs in TREE according to the BUILD directory.
+It writes the licences for the static programs to DIRECTORY, and prints the packages' control fields by target as JSON, for sbom.py.
 """
-import pathlib
+import json
 import re
-import shutil
+import subprocess
 import sys
+from pathlib import Path
 
-import sbom
+sys.path.append(str(Path(__file__).resolve().parents[1] / "e2e/image"))
+from packages import Package, copy_licenses, fields, owners, source_of
 
-COMMON = pathlib.Path("/usr/share/common-licenses")
+# The kernel's headers have only constants and structures, and their security advisories concern the kernel.
+# The code of curl comes from FAIRLEAD_CURL_ARCHIVE or from a shared library.
+HEADERS_ONLY = ("linux-libc-dev", "libcurl4-openssl-dev")
+NOTICE = """\
+The programs are statically linked with the libraries whose licences are in this directory.
+
+glibc and libxcrypt are under the GNU LGPL 2.1 (common-licenses/LGPL-2.1). To link the programs with a modified version, install it and
+run `./dev package` in Fairlead's source, at the commit that `fairlead --version` prints.
+
+`apt-get source NAME=VERSION` downloads the source of each library:
+
+"""
+
+
+def compiled_in(build: Path, target: str) -> set[Package]:
+    def ninja(*args: str) -> list[str]:
+        text = subprocess.run(["ninja", "-C", build, "--quiet", "-t", *args], check=True, capture_output=True, text=True).stdout
+        return [line.strip(" '") for line in text.splitlines()]
+
+    cache = dict(re.findall(r"^(\w+):\w+=(.+)$", (build / "CMakeCache.txt").read_text(), re.MULTILINE))
+    inputs = ninja("inputs", target)
+    headers = {line for line in ninja("deps", *(name for name in inputs if name.endswith((".o", ".gch")))) if "#deps" not in line}
+    files = {(build / name).resolve() for name in [*headers, *(name for name in inputs if name.endswith(".a"))]}
+    curl = Path(cache["FAIRLEAD_CURL_ARCHIVE"]).resolve()
+    found = owners(files, [Path(cache["CMAKE_SYSROOT"])] if "CMAKE_SYSROOT" in cache else [])
+    if curl in files:
+        found[curl] = Package("curl", curl.with_name("control").read_text(), curl.with_name("copyright"))
+    own = {build.resolve(), Path(cache["CMAKE_HOME_DIRECTORY"]).resolve()}
+    if unknown := [file for file in files - found.keys() if own.isdisjoint([file, *file.parents])]:
+        sys.exit(f"{min(unknown)} is from no Debian package, so the SBOM would be incomplete")
+    return {package for package in found.values() if not package.name.startswith(HEADERS_ONLY)}
 
 
 def main() -> None:
-    build, tree = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2])
-    names = {owner.partition(":")[0] for owner in sbom.owners(sys.argv[3:]).values()}
-    for target in {sbom.target_in_archive(file.name) for file in tree.iterdir() if file.is_file() and file.stat().st_mode & 0o100}:
-        names |= {control["Package"] for control in sbom.compiled_in_packages(build, target, sbom.DYNAMIC_SOURCES)}
-    folder = tree / "licenses"
-    (folder / COMMON.name).mkdir(parents=True)
-    for name in names:
-        text = pathlib.Path("/usr/share/doc", name, "copyright").read_bytes()
-        (folder / f"{name}.copyright").write_bytes(text)
-        # Debian's files refer to the long licences instead of quoting them.
-        for common in re.findall(r"common-licenses/([\w.-]*\w)", text.decode(errors="replace")):
-            if (COMMON / common).exists():
-                shutil.copyfile(COMMON / common, folder / COMMON.name / common)
+    build, directory = map(Path, sys.argv[1:3])
+    packages = {target: sorted(compiled_in(build, target)) for target in sys.argv[3:]}
+    static = {package for target in packages if target.startswith("static/") for package in packages[target]}
+    copy_licenses(sorted(static), directory)
+    sources = {source_of(fields(package.control)) for package in static}
+    (directory / "README").write_text(NOTICE + "".join(f"    {name}={version}\n" for name, version in sorted(sources)))
+    print(json.dumps({target: [fields(package.control) for package in found] for target, found in packages.items()}))
 
 
 if __name__ == "__main__":

@@ -9,10 +9,11 @@ import tarfile
 @dataclasses.dataclass
 class Image:
     names: list[str]  # REPOSITORY:TAG
+    architecture: str
     files: dict[str, bytes]  # regular files only, by path without the leading /
 
 
-def content(archive: tarfile.TarFile, name: str) -> bytes:
+def content(archive: tarfile.TarFile, name: str | tarfile.TarInfo) -> bytes:
     file = archive.extractfile(name)
     assert file, name
     return file.read()
@@ -26,6 +27,6 @@ def read_images(path: pathlib.Path) -> list[Image]:
             files = {}
             for layer in entry["Layers"]:
                 with tarfile.open(fileobj=io.BytesIO(content(archive, layer))) as tar:
-                    files.update({member.name: content(tar, member.name) for member in tar if member.isfile()})
-            images.append(Image(entry["RepoTags"], files))
+                    files.update({member.name: content(tar, member) for member in tar if member.isfile()})
+            images.append(Image(entry["RepoTags"], json.loads(content(archive, entry["Config"]))["architecture"], files))
     return images

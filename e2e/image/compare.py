@@ -12,7 +12,7 @@ import sys
 import tarfile
 
 CONTENT_BYTES_MAX = 4096
-OF_DEBIAN = ("/var/lib/dpkg/", "/usr/share/zoneinfo/", "/usr/lib/os-release", "/etc/debian_version")
+OF_DEBIAN = ("/var/lib/dpkg/", "/usr/share/", "/usr/lib/os-release", "/etc/debian_version")
 
 
 def image_of(path):

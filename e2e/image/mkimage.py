@@ -2,7 +2,7 @@
 """Writes a container image as a docker-archive tar, from a folder, without a Docker engine.
 
     mkimage.py --name REPO:TAG... --root FOLDER --out FILE.tar [--user U] [--entrypoint JSON]
-               [--cmd JSON] [--env K=V]... [--port N]... [--volume DIR]... [--workdir DIR]
+               [--cmd JSON] [--env K=V]... [--port N]... [--volume DIR]... [--workdir DIR] [--arch ARCH]
 
 One layer holds the folder; the archive is what `docker load` and `ctr images import` take. Times are
 zero and entries sorted, so that one input always gives the same bytes. Owners: root, except the
@@ -61,7 +61,7 @@ def config_of(args, diff_id):
     if args.volume:
         config["Volumes"] = {v: {} for v in args.volume}
     return {
-        "architecture": "amd64", "os": "linux", "created": "1970-01-01T00:00:00Z", "config": config,
+        "architecture": args.arch, "os": "linux", "created": "1970-01-01T00:00:00Z", "config": config,
         "rootfs": {"type": "layers", "diff_ids": ["sha256:" + diff_id]},
         "history": [{"created": "1970-01-01T00:00:00Z", "created_by": "fairlead"}],
     }
@@ -72,6 +72,7 @@ def main():
     parser.add_argument("--name", required=True, action="append")
     parser.add_argument("--root", required=True)
     parser.add_argument("--out", required=True)
+    parser.add_argument("--arch", default={"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine])
     parser.add_argument("--user", default="")
     parser.add_argument("--entrypoint", default="[]")
     parser.add_argument("--cmd", default="")

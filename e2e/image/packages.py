@@ -1,60 +1,72 @@
-#!/usr/bin/env python3
-"""packages.py ROOT FILE...: lists in an image's file system ROOT the Debian packages that its FILEs are from, as installed here.
-
-Scanners for vulnerabilities read /var/lib/dpkg/status.d where an image has no package manager: a file NAME for each package, with its
-control fields, and NAME.md5sums. As only some files of a package are in the image, only these have a sum.
-"""
-import hashlib
-import pathlib
+"""Finds the Debian packages that files are from, on this machine or in a sysroot."""
+import dataclasses
+import functools
 import re
+import shutil
 import subprocess
-import sys
+from collections.abc import Iterable, Sequence
+from pathlib import Path
 
-FOLDER = "var/lib/dpkg/status.d"
+HOST = Path("/")
+COMMON_LICENSES = Path("/usr/share/common-licenses")
 # These files are generated when their package is configured, so dpkg does not list them.
 GENERATED = {"/etc/ssl/certs/ca-certificates.crt": "ca-certificates"}
 # dpkg adds these fields to the control fields when it installs a package.
-OF_DPKG = re.compile(r"^(?:Status|Conffiles):.*\n(?: .*\n)*", re.MULTILINE)
+DPKG_FIELDS = re.compile(r"^(?:Status|Conffiles):.*\n(?: .*\n)*", re.MULTILINE)
 
 
-def dpkg_query(*words: str) -> str:
+def fields(text: str) -> dict[str, str]:
+    """Parses a Debian control file or /etc/os-release."""
+    return dict(re.findall(r'^([\w-]+)(?:: |=)"?(.*?)"?$', text, re.MULTILINE))
+
+
+def source_of(control: dict[str, str]) -> tuple[str, str]:
+    """Returns the name and version of the source package."""
+    name, _, version = control.get("Source", control["Package"]).partition(" ")
+    return name, version.strip("()") or control["Version"]
+
+
+@dataclasses.dataclass(frozen=True, order=True)
+class Package:
+    name: str
+    control: str
+    copyright: Path
+
+
+def dpkg_query(root: Path, *words: str) -> str:
     # --search fails if any of the names is unknown, so the exit code is ignored.
-    return subprocess.run(["dpkg-query", *words], capture_output=True, text=True, check=False).stdout
+    return subprocess.run(["dpkg-query", f"--admindir={root / 'var/lib/dpkg'}", *words], capture_output=True, text=True).stdout
 
 
-def owners(files: list[str]) -> dict[str, str]:
-    """Packages by file. A package may have been built with a file in /lib that is in /usr/lib today."""
-    real = {file: str(pathlib.Path(file).resolve()) for file in files}
-    names = {name for file in real.values() for name in (file, file.removeprefix("/usr"))}
-    found = {}
-    for line in dpkg_query("--search", *sorted(names)).splitlines():
-        package, _, name = line.rpartition(": ")
-        if name in names and not package.startswith("diversion "):
-            found[name] = package
-    result = {}
-    for file, path in real.items():
-        owner = GENERATED.get(file) or found.get(path) or found.get(path.removeprefix("/usr"))
-        if not owner:
-            sys.exit(f"{file} is from no Debian package, so no scanner would know it")
-        result[file] = owner
+@functools.cache
+def installed(root: Path, name_and_architecture: str) -> Package:
+    name = name_and_architecture.partition(":")[0]
+    control = DPKG_FIELDS.sub("", dpkg_query(root, "--status", name_and_architecture))
+    return Package(name, control, root / "usr/share/doc" / name / "copyright")
+
+
+def owners(files: Iterable[Path], sysroots: Sequence[Path] = ()) -> dict[Path, Package]:
+    """Returns the package of each file that has one."""
+    if not shutil.which("dpkg-query"):
+        return {}
+    result, remaining = {}, {file: file.resolve() for file in files}
+    for root in [*(root.resolve() for root in sysroots), HOST]:
+        paths = {file: f"/{remaining.pop(file).relative_to(root)}" for file in list(remaining) if remaining[file].is_relative_to(root)}
+        # A package may list a file in /lib that is in /usr/lib.
+        names = {name for path in paths.values() for name in (path, path.removeprefix("/usr"))}
+        lines = [line.rpartition(": ") for line in dpkg_query(root, "--search", *names).splitlines()]
+        found = {name: packages.split(", ")[0] for packages, _, name in lines if "diversion " not in packages} | GENERATED
+        for file, path in paths.items():
+            if (owner := found.get(path) or found.get(path.removeprefix("/usr"))) and installed(root, owner).control:
+                result[file] = installed(root, owner)
     return result
 
 
-def main() -> None:
-    root = pathlib.Path(sys.argv[1]).resolve()
-    sums: dict[str, list[str]] = {}
-    for file, package in owners(sys.argv[2:]).items():
-        path = root / file.lstrip("/")
-        inside = (path.parent.resolve() / path.name).relative_to(root)  # not through links such as /lib
-        sums.setdefault(package, []).append(f"{hashlib.md5(path.read_bytes()).hexdigest()}  {inside}\n")
-    folder = root / FOLDER
-    folder.mkdir(parents=True)
-    for package, lines in sums.items():
-        control = OF_DPKG.sub("", dpkg_query("--status", package))
-        name = package.partition(":")[0]
-        (folder / name).write_text(control)
-        (folder / f"{name}.md5sums").write_text("".join(sorted(lines, key=lambda line: line.split()[1])))
-
-
-if __name__ == "__main__":
-    main()
+def copy_licenses(packages: Iterable[Package], directory: Path) -> None:
+    (directory / COMMON_LICENSES.name).mkdir(parents=True)
+    for package in packages:
+        shutil.copyfile(package.copyright, directory / f"{package.name}.copyright")
+        # Debian's files refer to the long licences instead of quoting them.
+        for name in re.findall(r"common-licenses/([\w.-]*\w)", package.copyright.read_text(errors="replace")):
+            if (COMMON_LICENSES / name).exists():
+                shutil.copyfile(COMMON_LICENSES / name, directory / COMMON_LICENSES.name / name)

@@ -1,4 +1,4 @@
-# The first part of ./dev package test, run in a clean Debian chroot. It unpacks and runs the release archive, moves the
+# A part of ./dev package test, run in a clean Debian chroot. It unpacks and runs the release archive, moves the
 # programs out of it, and then installs, starts, stops, upgrades, removes and purges the package.
 
 # shellcheck source=../../tools/dev/debian.sh
@@ -68,41 +68,17 @@ put_and_get() { [ "$(client put "$1" "$2")" = OK ] && [ "$(client get "$1" --pri
 
 # Test cases. Each depends on the state left by the previous one.
 
-archive_has_its_checksum() { (cd "$package_dir" && sha256sum -c --quiet SHA256SUMS); }
 sbom_is_reproducible() { release_sbom | cmp - "$package_dir/fairlead-$version.cdx.json"; }
 archive_unpacks() {
   mkdir "$tree/empty"
-  tar -C "$tree/empty" -xzf "$package_dir/fairlead-$version-linux-amd64.tar.gz"
-  archive=/empty/fairlead-$version-linux-amd64
-  [ "$(ls "$tree/empty")" = "fairlead-$version-linux-amd64" ]
+  tar -C "$tree/empty" -xzf "$package_dir/fairlead-$version-linux-$host_arch.tar.gz"
+  archive=/empty/fairlead-$version-linux-$host_arch
+  [ "$(ls "$tree/empty")" = "fairlead-$version-linux-$host_arch" ]
 }
 archive_prints_its_version() { in_chroot $archive/etcd --version | has_line "^Fairlead Version: $version$"; }
 archive_runs() {
   start_server archive archive_server $archive/etcd && put_and_get from archive &&
     tools_work /empty/a.db $archive/etcdutl && tools_work /empty/b.db $archive/etcdctl && stop_server
-}
-# Checks every package that the SBOM lists for the archive, whether it is in lib/ or compiled in.
-archive_has_the_licences() {
-  local name names
-  names=$(jq -r '.dependencies[] | select(.ref | startswith("fairlead-")) | .dependsOn[] | capture("debian/(?<name>[^@]+)").name' \
-    "$package_dir/fairlead-$version.cdx.json" | sed 's/%2B/+/g' | sort -u)
-  has_line -x libssl-dev <<<"$names" && [ -s "$tree$archive/licenses/common-licenses/LGPL-2.1" ] || return 1
-  for name in $names; do [ -s "$tree$archive/licenses/$name.copyright" ] || return 1; done
-}
-# libcurl is not installed in the chroot yet.
-archive_reaches_a_bucket() { lists_a_bucket $archive/fairleadctl; }
-# lists_a_bucket CLIENT: lists an empty bucket on a minimal mock S3 server.
-lists_a_bucket() {
-  local port pid code=0
-  port=$(free_port)
-  echo '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>' >"$work/bucket"
-  python3 -u -m http.server --bind 127.0.0.1 --directory "$work" "$port" >"$work/requests" 2>&1 &
-  pid=$!
-  wait_for 60 "the bucket" grep -q Serving "$work/requests" &&
-    in_chroot AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test "$1" snapshot list s3://bucket --s3-endpoint "http://127.0.0.1:$port" \
-      >"$log_dir/package-bucket.log" 2>&1 && grep -q 'GET /bucket.* 200' "$work/requests" || code=1
-  kill "$pid"
-  return $code
 }
 # Moves the programs as the archive's README describes, and deletes the unpacked directory.
 moved_programs_run() {
@@ -131,35 +107,23 @@ moved_programs_support_tls() {
     [ "$(in_chroot etcdctl --endpoints "$url" --cacert /empty/ca.crt --command-timeout 60s put over tls)" = OK ] || code=1
   kill "$pid" && wait "$pid" && return $code
 }
-moved_client_reports_missing_libcurl() {
-  ! lists_a_bucket /empty/moved/fairleadctl && grep -q 'install the package libcurl4' "$log_dir/package-bucket.log"
-}
-# libcurl was installed as a dependency of the package.
-moved_client_uses_system_libcurl() { lists_a_bucket /empty/moved/fairleadctl; }
 # tools_work SNAPSHOT COMMAND: runs the offline snapshot commands on a snapshot of the running server.
 tools_work() {
-  client snapshot save "$tree$1" >/dev/null && in_chroot "$2" snapshot status "$1" -w json | has_line '"totalKey":[1-9]' &&
+  client snapshot save "$tree$1" &>"$log_dir/package-snapshot.log" &&
+    in_chroot "$2" snapshot status "$1" -w json | has_line '"totalKey":[1-9]' &&
     in_chroot "$2" snapshot restore "$1" --data-dir "$1.data" 2>/dev/null && [ -f "$tree$1.data/manifest" ]
 }
 # Every program listed in the archive's README must exist and start.
 listed_programs_start() {
   local names name
-  names=$(sed -n '/^| `lib/q; s/^| \(`.*`\) |.*/\1/p' "$tree$archive/README.md" | tr -d '`,')
+  names=$(sed -n '/^| `manual/q; s/^| \(`.*`\) |.*/\1/p' "$tree$archive/README.md" | tr -d '`,')
   [ -n "$names" ] || return 1
   for name in $names; do
     in_chroot "$archive/$name" --version >/dev/null 2>&1 || in_chroot "$archive/$name" version >/dev/null || return 1
   done
 }
-# Every shared library must come from lib/ or glibc.
-archive_needs_only_glibc() {
-  local lines
-  lines=$(in_chroot sh -c "for f in $archive/fairlead $archive/fairleadctl $archive/kubectl-fairlead $archive/lib/*; do ldd \$f; done") || return 1
-  ! grep 'not found' <<<"$lines" || return 1
-  ! awk '/=> \// {print $3}' <<<"$lines" | grep -v "^$archive/lib/" |
-    grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so\.'
-}
 deb_installs() {
-  cp "$package_dir/fairlead_${version}_amd64.deb" "$tree/fairlead.deb"
+  cp "$package_dir/fairlead_${version}_$host_arch.deb" "$tree/fairlead.deb"
   in_chroot apt-get -q update >"$log_dir/package-apt.log" 2>&1 || return 1
   in_chroot apt-get -q -y install --no-install-recommends /fairlead.deb >>"$log_dir/package-apt.log" 2>&1
 }
@@ -180,13 +144,13 @@ deb_runs() {
     tools_work /tmp/a.db fairleadctl && stop_server &&
     [ -d "$tree/var/lib/fairlead/data" ]
 }
-deb_has_the_kubectl_plugin() { [ "$(in_chroot kubectl-fairlead --version)" = "kubectl-fairlead $version" ]; }
+deb_has_the_kubectl_plugin() { in_chroot kubectl-fairlead --version | has_line -x "kubectl-fairlead $version"; }
 reinstall_keeps_settings() {
   echo 'ETCD_HEARTBEAT_INTERVAL=200' >>"$tree/etc/default/fairlead"
   in_chroot dpkg -i --force-confold /fairlead.deb >>"$log_dir/package-apt.log" 2>&1 &&
     grep -q HEARTBEAT "$tree/etc/default/fairlead"
 }
-# machine_server I: runs the service of machine I, a copy of the chroot with its own settings.
+# machine_server I: runs the service of machine I, a copy of the installed server with its own settings.
 machine_server() {
   local settings
   mapfile -t settings < <(grep -E '^ETCD_' "$work/root$1/etc/default/fairlead")
@@ -204,7 +168,7 @@ three_machines_are_one_cluster() {
   read -ra ports <<<"$(free_ports 6 | tr "\n" " ")"
   for i in 1 2 3; do
     mkdir "$work/root$i"
-    tar -C "$tree" --exclude=./proc --exclude=./empty --exclude=./var/lib/fairlead/data -cf - . | tar -C "$work/root$i" -xf -
+    tar -C "$tree" -cf - etc usr/bin/fairlead --no-recursion var/lib/fairlead | tar -C "$work/root$i" -xf -
     members+=${members:+,}infra$i=http://127.0.0.1:${ports[i + 2]} all+=${all:+,}http://127.0.0.1:${ports[i - 1]}
     rm -f "$log_dir/package-root$i.log"
   done
@@ -241,6 +205,7 @@ removal_keeps_data() {
 }
 data_survives_reinstall() {
   in_chroot dpkg -i --force-confold /fairlead.deb >>"$log_dir/package-apt.log" 2>&1 &&
+    [ ! -L "$tree/etc/systemd/system/fairlead.service" ] && # The unit is no longer masked.
     start_server again installed_server && [ "$(client get from --print-value-only)" = package ] && stop_server
 }
 purge_removes_all() {
@@ -255,24 +220,23 @@ remove_chroot() {
   rm -rf --one-file-system "$work"
 }
 
-test_packages() {
+# test_on_debian SUITE
+test_on_debian() {
   # These are global because the EXIT trap may run after this function has failed.
   work=$package_work/test tree=$package_work/test/debian archive='' server_pid='' listener_pid=''
-  local version client_port peer_port c
-  version=$(fairlead_version)
-  debian_base_archive
-  say "Testing the archive and the package in a Debian 12 chroot"
+  local client_port peer_port c log_dir=$log_dir/$1
+  mkdir -p "$log_dir"
+  debian_base_archive "$1"
+  say "Testing the archive and the package on Debian $1"
   mkdir -p "$tree"
   tar -C "$tree" -xf "$debian_archive"
   trap remove_chroot EXIT
-  mount -t proc proc "$tree/proc" # Programs need /proc/self/exe to locate lib/.
+  mount -t proc proc "$tree/proc" # for systemd's tools
   # Prevent the package from starting services; the test starts the server itself.
   printf '#!/bin/sh\nexit 101\n' >"$tree/usr/sbin/policy-rc.d"
   chmod 755 "$tree/usr/sbin/policy-rc.d"
-  check_package_lists
-  for c in archive_has_its_checksum sbom_is_reproducible archive_unpacks archive_prints_its_version archive_needs_only_glibc listed_programs_start archive_runs \
-    archive_has_the_licences archive_reaches_a_bucket moved_programs_run moved_programs_support_tls moved_client_reports_missing_libcurl \
-    deb_installs moved_client_uses_system_libcurl deb_has_user_and_data_directory deb_has_the_kubectl_plugin \
+  for c in sbom_is_reproducible archive_unpacks archive_prints_its_version listed_programs_start archive_runs \
+    moved_programs_run moved_programs_support_tls deb_installs deb_has_user_and_data_directory deb_has_the_kubectl_plugin \
     manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
     data_survives_reinstall purge_removes_all; do
     if "$c"; then case_passed "${c//_/ }"; else case_failed "${c//_/ } (logs: $log_dir/package-*.log)"; fi

@@ -26,13 +26,13 @@ buildah_here() {
 have_image() { buildah_here images -q "$1" 2>/dev/null | has_line .; }
 
 debian_base() {
-  ! have_image localhost/debian:bookworm-slim || return 0
+  ! have_image "localhost/debian:$debian_suite-slim" || return 0
   local container
-  debian_base_archive
+  debian_base_archive "$debian_suite"
   container=$(buildah_here from scratch)
   buildah_here add -q "$container" "$debian_archive" / >/dev/null
   buildah_here config --cmd bash --env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$container"
-  buildah_here commit -q "$container" localhost/debian:bookworm-slim >/dev/null
+  buildah_here commit -q "$container" "localhost/debian:$debian_suite-slim" >/dev/null
   buildah_here rm "$container" >/dev/null
 }
 
@@ -44,6 +44,7 @@ dockerfile_target() {
   quietly "Dockerfile, target $target" "$log_dir/dockerfile-$target.log" \
     buildah_here bud --pull-never --isolation chroot --network host --layers \
     --volume "$compiled:/root/.cache/ccache" \
+    --build-arg "DEBIAN_SUITE=$debian_suite" --build-arg "FAIRLEAD_COMMIT=$("$bin_dir/fairlead" --version | sed -n 's/^Commit: //p')" \
     --target "$target" -t "$name" -f "$root/Dockerfile" "$root" ||
     fail "the Dockerfile does not build" "the reason is above"
   rm -f "$archive"
@@ -60,6 +61,9 @@ forget_old_steps() {
 
 dockerfile_images() {
   say "Building the Dockerfile with buildah"
+  # The comparison needs the same libraries in both images.
+  grep -qx ID=debian /etc/os-release && [ "$FAIRLEAD_TOOLCHAIN" = apt ] || fail "./dev image --dockerfile needs Debian and its packages"
+  debian_suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
   mkdir -p "$cache_dir" "$root/build/buildah-run"
   buildah_driver
   note "storage: $driver, in $cache_dir/buildah-$driver"

@@ -1,8 +1,12 @@
 # ./dev test docs: the shell blocks, links and figures of the manual and the guide.
 
+# shellcheck source=static.sh
+. "$root/tools/dev/static.sh"
+
 # The guide needs kubectl. Debian's is old but quick to install; the nightly run builds the current one.
 docs_setup() {
   go_programs etcd
+  setup_curl "$host_arch" # install.md runs ./dev package without a network.
   if [ -n "${FAIRLEAD_NIGHTLY:-}" ]; then
     go_programs kubernetes
     guide_kubectl_dir=$(module_dir kubernetes)

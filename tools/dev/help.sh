@@ -97,8 +97,14 @@ verb_help() {
                         power off, disconnect or restore a node                             3 s
   image                 build the server and operator images without Docker                 2 min, 10 s
       --dockerfile      build the Dockerfile with buildah and compare the images            15 min
-  package               build the Debian package, release archive, images and SBOM          1 min after a build
-      test              install and remove them on Debian and on Kubernetes                 3 min
+  package               build archives, Debian packages, images, charts and an SBOM for
+                        amd64 and arm64 into build/package                                  20 min, 2 min
+      --arch amd64|arm64
+                        only for this architecture                                          1 min after a build
+      push REGISTRY/PATH [--plain-http] [--charts REGISTRY/PATH]
+                        push the images and charts that are in build/package                10 s
+      test [--arch ARCH]
+                        install them on Debian 12 and 13, and on Kubernetes                 8 min after a build
   tidy                  check layers, purity, file sizes and formatting; lint new files     20 min, 1 min
   fmt                   format the C++ sources with clang-format                            5 s
 

@@ -6,22 +6,26 @@
 . "$root/e2e/image/settings.sh"
 
 image_dir=$root/build/images
+# ./dev package overrides these for the other architecture.
+image_arch=$host_arch rootfs_options=()
 
 # make_image KIND PROGRAM NAME SETTINGS...: builds an image unless its archive is up to date.
 make_image() {
-  local kind=$1 program=$2 name=$3 archive
+  local kind=$1 program=$2 name=$3 archive input current=1
   shift 3
   archive=$image_dir/$(basename "$program").tar
   [ -x "$program" ] || fail "cannot build the $kind image: $program does not exist" "run ./dev build"
-  if [ "$archive" -nt "$program" ] && { [ "$kind" != server ] || [ "$archive" -nt "$bin_dir/fairleadctl" ]; } &&
-    [ "$archive" -nt "$root/e2e/image/rootfs.sh" ] && [ "$archive" -nt "$root/e2e/image/opened.sh" ] && [ "$archive" -nt "$root/e2e/image/packages.py" ] &&
-    [ "$archive" -nt "$root/e2e/image/settings.sh" ] && [ "$archive" -nt "$root/e2e/image/mkimage.py" ] &&
-    [ "$archive" -nt /var/lib/dpkg/status ]; then # libraries may be newer
+  for input in "$program" "$bin_dir/fairleadctl" "$root"/e2e/image/* /var/lib/dpkg/status; do # The last one stands for the libraries.
+    [ "$archive" -nt "$input" ] || current=
+  done
+  if [ -n "$current" ]; then
     note "$name: $archive is up to date"
     return
   fi
-  "$root/e2e/image/rootfs.sh" "$kind" "$bin_dir" "$root/build/rootfs/$kind"
-  python3 "$root/e2e/image/mkimage.py" --name "$name" --root "$root/build/rootfs/$kind" --out "$archive" "$@"
+  python3 -B "$root/e2e/image/rootfs.py" "$kind" "$bin_dir" "$archive.root" "${rootfs_options[@]}" ||
+    fail "cannot build the $kind image" "the reason is above"
+  python3 "$root/e2e/image/mkimage.py" --name "$name" --arch "$image_arch" --root "$archive.root" --out "$archive" "$@"
+  rm -rf "$archive.root"
   note "$name: $archive, $(($(stat -c %s "$archive") / 1048576)) MiB"
 }
 
@@ -47,6 +51,7 @@ write_images() {
 # shellcheck disable=SC2120 # smoke.sh passes --as-installed
 check_package_lists() {
   local code=0
+  [ "$FAIRLEAD_TOOLCHAIN" = apt ] || return 0
   run_pytest "IMAGE_DIR=$image_dir" "AS_INSTALLED=${1:-}" -s e2e/image >"$log_dir/image-packages.log" || code=$?
   sed '/^   ok /d; /^$/d; / passed, /d; s/^/   | /' "$log_dir/image-packages.log"
   case_result $code "the images list the Debian packages that their libraries are from"

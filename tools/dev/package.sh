@@ -1,198 +1,141 @@
-# ./dev package: builds the Debian package, the release and image archives, an SBOM and checksums. `test` also installs
-# and runs them.
+# ./dev package: builds the files of a release, which packaging/README.md lists. `test` also installs and runs them.
 
 # shellcheck source=image.sh
 . "$root/tools/dev/image.sh"
+# shellcheck source=static.sh
+. "$root/tools/dev/static.sh"
 
 package_dir=$root/build/package
 package_work=$root/build/package-work
+package_usage="./dev package [test] [--arch amd64|arm64], or ./dev package push REGISTRY/PATH"
 
 # Packages use the commit time, so that builds are reproducible.
 commit_time() { git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s; }
 
-build_packaged() {
-  build_programs fairlead fairleadctl kubectl-fairlead
-  compile "$root/build" standalone/fairlead standalone/fairleadctl
+# build_architecture ARCHITECTURE TREE: builds the programs, and the images in TREE/images.
+build_architecture() {
+  if [ "$1" = "$host_arch" ]; then
+    make_images
+  else
+    say "Building for $1 (--arch $host_arch skips this)"
+    configure_cross
+    compile "$2" "${user_programs[@]/#/bin/}" bin/fairlead-local
+    once "$sysroot-coreutils" "chown for $1" create_sysroot "$sysroot-coreutils.new" coreutils
+    local bin_dir=$2/bin image_dir=$2/images image_arch=$1
+    local rootfs_options=(--cpu "$cross_cpu" --sysroot "$sysroot" --sysroot "$sysroot-coreutils")
+    locked "$image_dir/images" write_images
+  fi
+  say "Packages for $1"
+  build_static "$1" "$2"
 }
 
-# stripped FROM TO: installs a program without its debug information, which is 90% of its size.
-stripped() {
-  install -D -m 755 "$1" "$2"
-  strip --strip-debug --strip-unneeded "$2"
+# stage_files ARCHITECTURE TREE: installs the files that the archive and the Debian package share.
+stage_files() {
+  local stage=$package_work/$1/root program strip=strip
+  [ "$1" = "$host_arch" ] || strip=$cross_cpu-linux-gnu-strip
+  mkdir -p "$stage/usr/bin"
+  for program in "${static_programs[@]}"; do "$strip" --strip-unneeded -o "$stage/usr/bin/$program" "$2/static/$program"; done
+  chmod 755 "$stage"/usr/bin/*
+  DESTDIR=$stage quietly "manual and man pages" "$log_dir/package-install.log" cmake --install "$2" --prefix /usr --component data ||
+    fail "cmake --install failed" "the reason is above"
+  python3 -B "$root/packaging/licenses.py" "$2" "$stage/usr/share/doc/fairlead/licenses" "${static_programs[@]/#/static/}" \
+    bin/{fairlead,fairleadctl,fairlead-operator} >"$package_work/$1/packages.json" ||
+    fail "the licences could not be collected" "the reason is above"
 }
 
-# ---- the Debian package ----------------------------------------------------------------------------
-
-# library_packages PROGRAM...: prints the programs' package dependencies, with minimum versions.
-library_packages() {
-  local folder=$package_work/shlibdeps
-  mkdir -p "$folder/debian"
-  printf 'Source: fairlead\n\nPackage: fairlead\nArchitecture: amd64\n' >"$folder/debian/control"
-  (cd "$folder" && dpkg-shlibdeps -O --warnings=0 "$@") | sed 's/^shlibs:Depends=//'
+# make_archive ARCHITECTURE
+make_archive() {
+  local name=fairlead-$version-linux-$1 usr=$package_work/$1/root/usr tree chart
+  tree=$package_work/$1/$name
+  mkdir -p "$tree"/{charts,manifests}
+  cp -r "$usr"/bin/* "$usr/share/man" "$root"/packaging/{fairlead.default,alerts.yaml,dashboard.json} "$root/LICENSE" "$tree/"
+  cp -r "$usr/share/doc/fairlead" "$tree/manual"
+  mv "$tree/manual/licenses" "$tree/"
+  # A symbolic link would break when moved, and tar cannot extract a hard link without its target.
+  cp "$tree"/{fairlead,etcd}
+  cp "$tree"/{fairleadctl,etcdctl}
+  cp "$tree"/{fairleadctl,etcdutl}
+  sed -i 's|/usr/share/doc/fairlead|manual|' "$tree"/man/man1/*
+  # Without a path, systemd searches /usr/local/bin and /usr/bin.
+  sed 's|=/usr/bin/|=|; s| file:.*||' "$usr/lib/systemd/system/fairlead.service" >"$tree/fairlead.service"
+  for chart in "$package_dir"/*.tgz; do
+    cp "$chart" "$tree/charts/"
+    tar -C "$tree/charts" -xzf "$chart" # The manual refers to the charts as directories.
+  done
+  cp -r "$root"/manifests/{argocd,crds,samples,operator.yaml} "$tree/manifests/"
+  sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # the tags in the image archive
+  sed "s/@VERSION@/$version/g; s/@ARCH@/$1/g" "$root/packaging/archive.md" >"$tree/README.md"
+  quietly "archive" "$log_dir/package-archive.log" \
+    tar -C "$package_work/$1" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX --mtime="@$release_time" \
+    -I 'gzip -n4' -cf "$package_dir/$name.tar.gz" "$name" || fail "tar failed" "the reason is above"
 }
 
-# install_manual DIRECTORY: installs the docs with the repository's layout, so that relative links work.
-install_manual() {
-  local file list=(git ls-files)
-  [ -e "$root/.git" ] && command -v git >/dev/null || list=(grep -rl '') # a source archive has no index
-  (cd "$root" && "${list[@]}" README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md docs examples manifests/README.md \
-    operator/plan/README.md charts/*/README.md charts/*/values.yaml packaging/*.yaml packaging/*.json) |
-    while read -r file; do install -D -m 644 "$root/$file" "$1/$file"; done
-  ln -s packaging/alerts.yaml "$1/alerts.yaml"
-}
-
+# make_deb ARCHITECTURE
 make_deb() {
-  local tree=$package_work/deb version programs depends deb
-  version=$(fairlead_version)
-  deb=$package_dir/fairlead_${version}_amd64.deb
-  rm -rf "$tree"
-  stripped "$bin_dir/fairlead" "$tree/usr/bin/fairlead"
-  stripped "$bin_dir/kubectl-fairlead" "$tree/usr/bin/kubectl-fairlead"
-  stripped "$bin_dir/fairleadctl" "$tree/usr/bin/fairleadctl"
-  programs=("$tree"/usr/bin/{fairlead,kubectl-fairlead,fairleadctl})
-  install -D -m 644 "$root/packaging/fairlead.service" "$tree/lib/systemd/system/fairlead.service"
+  local tree=$package_work/$1/deb size
+  cp -r "$package_work/$1/root" "$tree"
+  mkdir "$tree"/{lib,DEBIAN}
+  mv "$tree/usr/lib/systemd" "$tree/lib/" # where Debian 12 and earlier releases of the package have it
+  gzip -n9 "$tree"/usr/share/man/man1/*
+  ln -s packaging/alerts.yaml "$tree/usr/share/doc/fairlead/alerts.yaml"
+  install -m 644 "$root/packaging/debian/copyright" "$tree/usr/share/doc/fairlead/"
   install -D -m 644 "$root/packaging/fairlead.default" "$tree/etc/default/fairlead"
-  install_manual "$tree/usr/share/doc/fairlead"
-  install -D -m 644 "$root/packaging/debian/copyright" "$tree/usr/share/doc/fairlead/copyright"
-  install -d "$tree/DEBIAN"
+  size=$(du -sk --apparent-size "$tree" | cut -f1)
+  sed "s/@VERSION@/$version/; s/@ARCH@/$1/; s/@SIZE@/$size/" "$root/packaging/debian/control" >"$tree/DEBIAN/control"
   install -m 755 "$root"/packaging/debian/{postinst,prerm,postrm} "$tree/DEBIAN/"
   echo /etc/default/fairlead >"$tree/DEBIAN/conffiles"
-  depends=$(library_packages "${programs[@]}") || fail "dpkg-shlibdeps failed" "the reason is above"
-  depends+=", libcurl4" # loaded at run time
-  cat >"$tree/DEBIAN/control" <<CONTROL
-Package: fairlead
-Version: $version
-Architecture: amd64
-Section: database
-Priority: optional
-Maintainer: The Fairlead authors <root@localhost>
-Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
-Depends: $depends, adduser, init-system-helpers
-Recommends: ca-certificates
-Description: replicated, etcd-compatible key-value store
- etcd clients work unchanged. This package contains the server, its systemd
- unit, fairleadctl (which provides the commands of etcdctl and etcdutl) and the
- kubectl-fairlead plugin. Settings are in /etc/default/fairlead, and data is in
- /var/lib/fairlead.
-CONTROL
   (cd "$tree" && find usr lib etc -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums)
-  SOURCE_DATE_EPOCH=$(commit_time) quietly "Debian package" "$log_dir/package-deb.log" \
-    dpkg-deb --root-owner-group -Zxz --build "$tree" "$deb" || fail "dpkg-deb failed" "the reason is above"
-  note "$(basename "$deb"): $(($(stat -c %s "$deb") / 1024)) KiB, depends on $depends"
+  SOURCE_DATE_EPOCH=$release_time quietly "Debian package" "$log_dir/package-deb.log" \
+    dpkg-deb --root-owner-group -Zxz -z1 --build "$tree" "$package_dir/fairlead_${version}_$1.deb" ||
+    fail "dpkg-deb failed" "the reason is above"
 }
 
-# ---- the release archive ---------------------------------------------------------------------------
+release_sbom() { python3 -B "$root/packaging/sbom.py" "$version" "$release_time" "$package_dir" "$package_work"; }
 
-# bundled_libraries PROGRAM...: prints the programs' shared libraries, except those of glibc.
-bundled_libraries() {
-  local lines
-  lines=$(ldd "$@") || fail "ldd failed"
-  ! grep 'not found' <<<"$lines" >&2 || fail "a library is missing here"
-  awk '/=> \// {print $3}' <<<"$lines" | sort -u |
-    grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv|ld-linux-x86-64)\.so\.' || true
-}
-
-# standalone_program PROGRAM NAME...: installs a copy under each name. A symbolic link would break when moved, and tar
-# cannot extract a hard link without its target.
-standalone_program() {
-  local program=$1 name shared
-  shift
-  stripped "$root/build/standalone/$program" "$tree/$program"
-  shared=$(bundled_libraries "$tree/$program")
-  [ -z "$shared" ] || fail "$program for the archive still needs ${shared//$'\n'/, }" \
-    "install the static library (lib*.a) of each; cmake/Standalone.cmake links it"
-  # fairleadctl loads libcurl on demand from lib/, and falls back to the system's copy.
-  [ "$program" != fairleadctl ] || patchelf --set-rpath "\$ORIGIN/lib" "$tree/$program"
-  for name in "$@"; do cp "$tree/$program" "$tree/$name"; done
-}
-
-make_archive() {
-  local version name tree library chart curl libraries
-  version=$(fairlead_version)
-  name=fairlead-$version-linux-amd64
-  tree=$package_work/$name
-  rm -rf "$tree"
-  mkdir -p "$tree/lib"
-  standalone_program fairlead etcd
-  standalone_program fairleadctl etcdctl etcdutl
-  # The plugin shares OpenSSL with libcurl, so it is linked dynamically.
-  stripped "$bin_dir/kubectl-fairlead" "$tree/kubectl-fairlead"
-  patchelf --set-rpath "\$ORIGIN/lib" "$tree/kubectl-fairlead"
-  curl=$("$root/e2e/image/opened.sh") || fail "a library of fairleadctl is missing" "the reason is above"
-  mapfile -t libraries < <(echo "$curl"; bundled_libraries "$tree/kubectl-fairlead" "$curl")
-  for library in "${libraries[@]}"; do
-    install -m 644 "$library" "$tree/lib/"
-    # Each library's dependencies are in the same directory.
-    patchelf --set-rpath "\$ORIGIN" "$tree/lib/$(basename "$library")"
-  done
-  python3 -B "$root/packaging/licenses.py" "$root/build" "$tree" "${libraries[@]}" ||
-    fail "the licences could not be collected" "the reason is above"
-  install -m 644 "$root/packaging/fairlead.service" "$root/packaging/fairlead.default" "$root/packaging/alerts.yaml" "$root/packaging/dashboard.json" "$root/LICENSE" "$tree/"
-  mkdir "$tree/charts" "$tree/manifests"
-  "$root/e2e/charts/package.sh" "$tree/charts" "$(commit_time)"
-  # The docs refer to the charts as directories, so unpack them too.
-  for chart in "$tree"/charts/*.tgz; do tar -C "$tree/charts" -xzf "$chart"; done
-  cp -r "$root"/manifests/{crds,samples,operator.yaml} "$tree/manifests/"
-  sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # use the tags in the image archive
-  sed "s/@VERSION@/$version/g" "$root/packaging/archive.md" >"$tree/README.md"
-  quietly "release archive" "$log_dir/package-archive.log" \
-    tar -C "$package_work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(commit_time)" \
-    -I 'gzip -n' -cf "$package_dir/$name.tar.gz" "$name" || fail "tar failed" "the reason is above"
-  note "$name.tar.gz: $(($(stat -c %s "$package_dir/$name.tar.gz") / 1024)) KiB"
-}
-
-# ---- the images, and the bill of materials -----------------------------------------------------------
-
-make_images_archive() {
-  local version file
-  version=$(fairlead_version)
-  file=$package_dir/fairlead-$version-images.tar.gz
-  python3 -B "$root/e2e/image/bundle.py" "$version" "$image_dir"/{fairlead,fairlead-operator}.tar | gzip -n >"$file" ||
-    fail "the images could not be packed" "the reason is above"
-  note "$(basename "$file"): $(($(stat -c %s "$file") / 1024)) KiB"
-}
-
-release_sbom() {
-  local name
-  name=$package_dir/fairlead-$(fairlead_version)
-  python3 -B "$root/packaging/sbom.py" "$(fairlead_version)" "$(commit_time)" "$root/build" "$name-linux-amd64.tar.gz" "$name-images.tar.gz"
-}
-make_sbom() {
-  local file
-  file=$package_dir/fairlead-$(fairlead_version).cdx.json
-  release_sbom >"$file" || fail "the bill of materials could not be written" "the reason is above"
-  note "$(basename "$file"): $(grep -c '"purl"' "$file") Debian packages"
-}
-
+# make_packages ARCHITECTURE...
 make_packages() {
-  build_packaged
-  make_images
-  say "Packages"
-  rm -rf "$package_work"
-  mkdir -p "$package_dir" "$package_work"
-  rm -f "$package_dir"/*
-  make_deb
-  make_archive
-  make_images_archive
-  make_sbom
-  (cd "$package_dir" && sha256sum -- fairlead* >SHA256SUMS)
-  note "in $package_dir: $(cd "$package_dir" && echo *)"
+  local arch tree images=()
+  [ "$FAIRLEAD_TOOLCHAIN" = apt ] || fail "./dev package needs Debian's static libraries" \
+    "run it on Debian with FAIRLEAD_TOOLCHAIN=apt; ./dev image and cmake --install work with any toolchain"
+  umask 022
+  rm -rf --one-file-system "$package_work" "${package_dir:?}"/*
+  mkdir -p "$package_dir"
+  "$root/e2e/charts/package.sh" "$package_dir" "$release_time"
+  for arch in "$@"; do
+    if [ "$arch" = "$host_arch" ]; then tree=$(tree_of release); else tree=$(tree_of cross); fi
+    build_architecture "$arch" "$tree"
+    locked "$tree/tree" stage_files "$arch" "$tree"
+    make_archive "$arch"
+    make_deb "$arch"
+    images+=("$tree"/images/{fairlead,fairlead-operator}.tar)
+  done
+  say "The release in $package_dir"
+  python3 -B "$root/e2e/image/bundle.py" "$version" "${images[@]}" | gzip -n1 >"$package_dir/fairlead-$version-images.tar.gz"
+  release_sbom >"$package_dir/fairlead-$version.cdx.json"
+  (cd "$package_dir" && sha256sum -- fairlead* >SHA256SUMS && du -h --apparent-size -- * | sed 's/^/   /')
 }
 
-verb_package() { locked "$package_dir" run_package "$@"; }
-run_package() {
-  case "$*" in
-    '') make_packages ;;
-    test)
-      # shellcheck source=../../e2e/package/debian.sh
-      . "$root/e2e/package/debian.sh"
-      # shellcheck source=../../e2e/package/kubernetes.sh
-      . "$root/e2e/package/kubernetes.sh"
-      make_packages
-      test_packages
-      test_release_on_kubernetes
-      print_score
+verb_package() {
+  local action=make_packages architectures=("$host_arch" "$cross_arch") version release_time
+  version=$(fairlead_version) release_time=$(commit_time)
+  case ${1:-} in
+    push)
+      # shellcheck source=push.sh
+      . "$root/tools/dev/push.sh"
+      push_release "${@:2}"
+      return
       ;;
-    *) fail "'./dev package $*' is unknown" "./dev package [test]" ;;
+    test)
+      # shellcheck source=../../e2e/package/run.sh
+      . "$root/e2e/package/run.sh"
+      action=test_release
+      shift
+      ;;
   esac
+  if [[ "$*" =~ ^--arch[\ =](amd64|arm64)$ ]]; then
+    architectures=("${BASH_REMATCH[1]}")
+  elif [ $# != 0 ]; then
+    fail "./dev package does not accept '$*'" "$package_usage"
+  fi
+  locked "$package_dir" "$action" "${architectures[@]}"
 }

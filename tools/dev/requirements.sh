@@ -21,7 +21,8 @@ declare -gA requirement_groups=(
   [cross]="@build g++-${cross_cpu/_/-}-linux-gnu qemu-user"
   [sanitizers]="@build clang$clang_suffix libclang-rt$clang_suffix-dev llvm$clang_suffix"
   [linters]="@build git clang-format clang-tidy-22 shellcheck python3-venv"
-  [package]="@build dpkg-dev patchelf binutils"
+  [package]="@build dpkg-dev binutils"
+  [package_test]="+root @package @kubernetes apache2-utils debootstrap dnsmasq-base etcd-client man-db podman skopeo"
   [e2e]="@build +go iproute2 jq procps netbase python3-yaml"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
   [kubernetes]="@e2e containerd runc containernetworking-plugins iptables nftables prometheus"
@@ -57,8 +58,11 @@ requirements_of() {
     'fuzz '*) echo @sanitizers ;;
     'image --dockerfile ') echo +root @build buildah debootstrap ;;
     'nightly '*) nightly_requirements "${@:2}" ;;
-    'package ') echo @package ;;
-    'package test ') echo +root @package @kubernetes debootstrap etcd-client ;;
+    'package ' | 'package --arch'?"$cross_arch ") echo @package @cross ;;
+    'package --arch'?"$host_arch ") echo @package ;;
+    'package push '?*) echo skopeo && { command -v helm >/dev/null || echo +go; } ;;
+    'package test ') echo @package_test @cross ;;
+    'package test --arch'?"$host_arch ") echo @package_test ;;
     'setup ') echo @linters @package @kubernetes @interop buildah debootstrap ;;
     'test '*) test_requirements "${@:2}" ;;
     'tidy '*) echo +history @linters ;;
