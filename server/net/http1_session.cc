@@ -262,9 +262,10 @@ void Http1Session::parse() {
 
 Status Http1Session::parse_some(bool& progress) {
   // Beast takes for granted (by an assertion) that it is not asked twice about a last chunk shorter than this, and a
-  // client may send it byte by byte. Nothing shorter ends a chunked body.
+  // client may send it byte by byte. Nothing shorter ends a chunked body, except the final CRLF in newer versions,
+  // which consume the last chunk line by line.
   constexpr size_t kLastChunkBytes = std::string_view("0\r\n\r\n").size();
-  if (parser_->is_header_done() && parser_->chunked() && input_.size() < kLastChunkBytes) {
+  if (parser_->is_header_done() && parser_->chunked() && input_.size() < kLastChunkBytes && input_ != "\r\n") {
     progress = false;
     return Status();
   }

@@ -20,9 +20,11 @@ class HttpConnection::Parser final : public beast::http::basic_parser<false> {
     skip(head_only);
   }
 
-  // Beast fails an assertion if it is given an incomplete last chunk twice.
-  bool wants_more_than(size_t bytes) const {
-    return is_header_done() && chunked() && !in_chunk_ && bytes < std::string_view("0\r\n\r\n").size();
+  // Beast fails an assertion if it is given an incomplete last chunk twice. Newer versions consume it line by line,
+  // and leave only the final CRLF.
+  bool wants_more_than(std::string_view input) const {
+    return is_header_done() && chunked() && !in_chunk_ && input != "\r\n" &&
+           input.size() < std::string_view("0\r\n\r\n").size();
   }
 
   // Returns nullopt if nothing new was parsed.
@@ -128,7 +130,7 @@ void HttpConnection::on_readable() {
 
 Status HttpConnection::parse(bool eof) {
   beast::error_code error;
-  while (!input_.empty() && !parser_->is_done() && !parser_->wants_more_than(input_.size())) {
+  while (!input_.empty() && !parser_->is_done() && !parser_->wants_more_than(input_)) {
     const size_t used = parser_->put(boost::asio::const_buffer(input_.data(), input_.size()), error);
     input_.erase(0, used);
     if (error && error != beast::http::error::need_more) return unavailable("malformed response: " + error.message());
