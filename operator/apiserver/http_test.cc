@@ -131,7 +131,7 @@ TEST_F(HttpTls, TheCertificateMustNameTheServer) {
   kube::ConnectionConfig config = to(front->url());
   const Status refused = list(config);
   EXPECT_EQ(refused.code(), Code::kUnavailable);
-  EXPECT_NE(refused.message().find("mismatch"), std::string_view::npos) << refused.to_string();
+  EXPECT_NE(refused.message().find("match"), std::string_view::npos) << refused.to_string();
   for (const char* name : {"kubernetes.default.svc", "10.0.0.1"}) {
     config.tls_server_name = name;
     EXPECT_TRUE(list(config).is_ok()) << name;

@@ -64,7 +64,7 @@ TEST_F(Login, FlagsOverrideTheKubeconfig) {
   EXPECT_TRUE(list().is(1, "Check your credentials"));
   EXPECT_TRUE(list("--token " + token_).is(0));
   home_.write(".kube/config", "");
-  EXPECT_TRUE(plugin("members --token " + token_).is(1, "SSL certificate problem"));
+  EXPECT_TRUE(plugin("members --token " + token_).is(1, "unable to get local issuer certificate"));
   EXPECT_TRUE(plugin("members --certificate-authority ca.crt --token " + token_).is(0));
 }
 
