@@ -144,9 +144,10 @@ void judge_alarms(const Survey& s, Findings& out) {
          full                       ? "NOSPACE alarm is active: only reads, deletes and compactions are accepted"
          : a.alarm() == pb::CORRUPT ? "CORRUPT alarm is active: its data differs from the other members'"
                                     : "an unknown alarm is active",
-         full ? (fairlead ? "delete keys and compact, or raise --quota-backend-bytes; the alarm clears automatically "
-                            "soon after space is available, or with `alarm disarm`"
-                          : "delete keys, compact, `defrag`, then `alarm disarm`; or raise --quota-backend-bytes")
+         full ? (fairlead
+                     ? "delete keys and compact, or raise --quota-backend-bytes (add disk space or memory if that ran "
+                       "out); the alarm clears automatically soon after space is available, or with `alarm disarm`"
+                     : "delete keys, compact, `defrag`, then `alarm disarm`; or raise --quota-backend-bytes")
               : "remove the member (member remove), find the cause of the corruption, delete its data and add it "
                 "again; then run `alarm disarm`"});
   }

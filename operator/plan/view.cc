@@ -172,8 +172,8 @@ std::vector<SpecGap> spec_gaps(const Observed& o) {
   }
   if (journal.cluster_id && spec.storage_size_bytes < target.storage_size_bytes && data_too_large(o)) {
     gaps.push_back({"DataTooLarge",
-                    "the data exceeds the new quota (spec.storage.size divided by 3): delete keys, compact and "
-                    "defragment, or increase spec.storage.size"});
+                    "the data exceeds the new quota (spec.storage.size divided by 3): delete keys and compact, "
+                    "or increase spec.storage.size"});
   }
   return gaps;
 }

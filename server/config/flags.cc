@@ -302,7 +302,7 @@ const Flag kFlags[] = {
      "File to which the server writes its exit reason as JSON on failure, such as /dev/termination-log in Kubernetes.",
      "e2e/interop/exit_reason_test.py: test_exit_reasons"},
     {"Fairlead", "fairlead-auto-disarm-delay", Kind::kDurationMs, field<&Options::fairlead_auto_disarm_delay_ms>,
-     "Disarm the NOSPACE alarm automatically after the database has stayed below 90% of the quota for this long (0 to disable).",
+     "Disarm the NOSPACE alarm automatically after the database has stayed below 90% of the quota for this long (0 to disable). After a disk or memory shortage, the delay is at most 10s.",
      "e2e/interop/space_test.sh: NOSPACE ends by itself"},
     {"Fairlead", "fairlead-discovery-service", Kind::kBool, field<&Options::fairlead_discovery_service>,
      "Serve discovery URLs to other clusters on the client port: /new?size=N creates a token.",
