@@ -4,7 +4,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
 from harness import ROOT, is_alive
@@ -13,8 +12,6 @@ USER = os.getuid() or 65534
 # These tests must not install another conda environment, so they use the active one as a system toolchain.
 USES_APT = os.environ.get("FAIRLEAD_TOOLCHAIN", "apt") == "apt"
 TOOLCHAIN = {"PATH": os.defpath} if USES_APT else {"PATH": os.environ["PATH"], "FAIRLEAD_TOOLCHAIN": "system", "FAIRLEAD_PYTHON": "python3"}
-pytestmark = pytest.mark.skipif(subprocess.run(["test", "-x", sys.executable], user=USER).returncode != 0,
-                                reason="only root can read the toolchain")
 PROJECT = """
 cmake_minimum_required(VERSION 3.22)
 project(small LANGUAGES CXX)

@@ -7,6 +7,7 @@ import secrets
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
@@ -204,7 +205,7 @@ def test_startup_errors_name_the_cause(local, tree):
 def test_the_demo(tree):
     work = home(tree)
     dev = functools.partial(subprocess.run, capture_output=True, text=True, user=USER, cwd=tree,
-                            env={"HOME": str(work), "PATH": os.defpath})
+                            env={"HOME": str(work), "PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}"})
     try:
         run = dev(["./dev", "demo", "--local"])
         assert run.returncode == 0 and run.stdout.count("greeting is hello") == 3, run.stdout + run.stderr

@@ -43,7 +43,7 @@ requirements_of() {
     'bench '*) echo @e2e ;;
     'build '* | 'sim '* | 'image ' | 'setup --build ') echo @build ;;
     'demo ') echo +root @kubernetes ;;
-    'demo --local ') if has_read_only_build; then echo curl python3; else echo @build; fi ;;
+    'demo --local ') { has_read_only_build && hash curl python3 2>/dev/null; } || echo @build ;;
     'demo '*--context*) if [[ "$* " == *' down '* ]]; then echo +go; else echo @e2e prometheus; fi ;;
     'e2e alerts '*) echo +root @e2e prometheus ;;
     'e2e operator --local '*) echo @e2e ;;

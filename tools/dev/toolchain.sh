@@ -54,8 +54,10 @@ setup_toolchain() {
 }
 
 use_conda_environment() {
-  local prefix
-  prefix=$cache_dir/env-$host_arch-$(sha256sum <"$root/tools/dev/environment.yml" | cut -c 1-12)
+  local prefix=$cache_dir
+  # The programs load their libraries from the environment, and other users cannot read the home directory of root.
+  [ "$(id -u)" != 0 ] || prefix=${FAIRLEAD_CACHE:-/var/cache/fairlead}
+  prefix+=/env-$host_arch-$(sha256sum <"$root/tools/dev/environment.yml" | cut -c 1-12)
   [ -e "$prefix/complete" ] || locked "$prefix" create_conda_environment "$prefix"
   export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix CXX=$prefix/bin/c++
   [ -d /usr/share/zoneinfo ] || export TZDIR=$prefix/share/zoneinfo
