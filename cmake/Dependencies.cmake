@@ -22,11 +22,11 @@ function(fairlead_find_archive name)
   mark_as_advanced(archive_${name})
 endfunction()
 
-# fairlead_find_grpc_archives(NAME MODULE): defines Deps::NAME from a pkg-config module, with gRPC's own libraries as archives.
-function(fairlead_find_grpc_archives name module)
+# fairlead_find_grpc_archives(NAME MODULE...): defines Deps::NAME from pkg-config modules, with gRPC's own libraries as archives.
+function(fairlead_find_grpc_archives name)
   # One query of gRPC's dependencies takes seconds, and pkg_check_modules makes more than a dozen.
   if(NOT ${name}_library_names)
-    execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --static --libs-only-l ${module} OUTPUT_VARIABLE flags COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --static --libs-only-l ${ARGN} OUTPUT_VARIABLE flags COMMAND_ERROR_IS_FATAL ANY)
     string(REGEX REPLACE " -l" " " flags " ${flags}")
     separate_arguments(flags UNIX_COMMAND "${flags}")
     list(REMOVE_DUPLICATES flags)
@@ -73,7 +73,7 @@ fairlead_find_archive(grpc++)
 if(FAIRLEAD_STATIC_GRPC AND archive_protobuf AND archive_grpc++ AND NOT Protobuf_DIR)
   # Loading their sixty shared libraries takes longer than most fairleadctl commands.
   fairlead_dependency(protobuf ${archive_protobuf} Threads::Threads)
-  fairlead_find_grpc_archives(grpc grpc++)
+  fairlead_find_grpc_archives(grpc grpc++ re2)  # gRPC does not declare the dependencies of RE2.
   target_link_libraries(Deps::grpc INTERFACE Deps::protobuf)
   fairlead_find_grpc_archives(absl_time absl_time)  # The shared library would be a second copy in the operator.
   fairlead_find(pugixml pugixml.hpp libpugixml.a pugixml)
