@@ -46,6 +46,7 @@ function(fairlead_static program)
       list(APPEND missing "a libcurl.a that depends only on OpenSSL (set FAIRLEAD_CURL_ARCHIVE)")
     endif()
   endif()
+  list(APPEND libraries z zstd)  # The libcrypto.a of Debian 13 needs them.
   # The runtime libraries are listed explicitly, because the SBOM is generated from this target's inputs.
   foreach(library ${libraries} stdc++ gcc gcc_eh c)
     if(TARGET ${library})

@@ -154,7 +154,7 @@ reinstall_keeps_settings() {
 machine_server() {
   local settings
   mapfile -t settings < <(grep -E '^ETCD_' "$work/root$1/etc/default/fairlead")
-  exec chroot --userspec=fairlead:fairlead "$work/root$1" env -i PATH=/usr/bin "${settings[@]}" /usr/bin/fairlead
+  exec env -i "PATH=$PATH" "${settings[@]}" chroot --userspec=fairlead:fairlead "$work/root$1" /usr/bin/fairlead
 }
 start_machine() { # I
   machine_server "$1" >>"$log_dir/package-root$1.log" 2>&1 &
