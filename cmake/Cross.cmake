@@ -6,7 +6,7 @@ set(CMAKE_SYSTEM_PROCESSOR ${FAIRLEAD_CPU})
 set(triplet ${FAIRLEAD_CPU}-linux-gnu)
 set(CMAKE_C_COMPILER ${triplet}-gcc)
 set(CMAKE_CXX_COMPILER ${triplet}-g++)
-# Tests that start another program, or need system calls that qemu lacks, read FAIRLEAD_EMULATOR.
+# Tests that start another program read FAIRLEAD_EMULATOR.
 set(CMAKE_CROSSCOMPILING_EMULATOR env "FAIRLEAD_EMULATOR=qemu-${FAIRLEAD_CPU} -L ${CMAKE_SYSROOT}" qemu-${FAIRLEAD_CPU} -L ${CMAKE_SYSROOT})
 # The compiler's own copy of glibc gets no security updates.
 set(CMAKE_EXE_LINKER_FLAGS_INIT -B${CMAKE_SYSROOT}/usr/lib/${triplet})

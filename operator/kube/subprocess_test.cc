@@ -11,7 +11,9 @@ TEST(Subprocess, GetsArgumentsAndEnvironmentButNoInput) {
 }
 
 TEST(Subprocess, FailuresAreToldApart) {
-  EXPECT_EQ(output_of({.command = {"./no-such-program"}}).code(), Code::kNotFound);
+  if (std::getenv("FAIRLEAD_EMULATOR") == nullptr) {  // Under qemu, posix_spawn cannot report a failed exec.
+    EXPECT_EQ(output_of({.command = {"./no-such-program"}}).code(), Code::kNotFound);
+  }
   EXPECT_EQ(output_of({.command = {"sh", "-c", "exit 3"}}).status().message(), "failed with exit code 3");
   EXPECT_EQ(output_of({.command = {"sh", "-c", "kill $$"}}).status().message(), "killed by signal 15");
 }

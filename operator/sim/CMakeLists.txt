@@ -24,7 +24,7 @@ if(FAIRLEAD_TESTS)
     endif()
     add_test(NAME operator_crash_matrix_${part} COMMAND operator_crash_matrix_test "--gtest_filter=${filter}"
       WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT 1800)
+    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,18000,1800>)
   endforeach()
   if(FAIRLEAD_PLANTED)
     fairlead_binary(operator_planted_rules SOURCES planted_rules_test.cc

@@ -24,7 +24,7 @@ verb_help() {
                         the README's quickstart, or cmake --install, at HEAD on a minimal
                         Debian; with conda as a user without root                           20 min each
       cross [NAME]      the other architecture under qemu: unit tests, simulator hashes,
-                        a mixed cluster and moved data directories                          40 min
+                        a mixed cluster and moved data directories                          70 min
       sim [--seconds S] simulator seeds (default 150 s)
       interop [FILE] [NAME]
                         third-party clients, and comparisons with etcd                      10 min

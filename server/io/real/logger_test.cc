@@ -93,7 +93,7 @@ TEST(RealLogger, GoesAwayInTimeFromABlockedSink) {
 }
 
 TEST(RealLoggerDeathTest, AFailedCheckIsLogged) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  GTEST_FLAG_SET(death_test_style, std::getenv("FAIRLEAD_EMULATOR") ? "fast" : "threadsafe");  // qemu cannot exec it
   EXPECT_DEATH(
       {
         RealLogger logger({.fd = 2, .level = LogLevel::kInfo, .caller = "test"});

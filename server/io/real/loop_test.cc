@@ -195,7 +195,7 @@ TEST(RealWorkers, WorkRunsElsewhereAndDoneOnTheLoop) {
 }
 
 TEST(RealWorkersDeathTest, TheQueueIsBounded) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  GTEST_FLAG_SET(death_test_style, std::getenv("FAIRLEAD_EMULATOR") ? "fast" : "threadsafe");  // qemu cannot exec it
   EXPECT_DEATH(
       {
         RealLoop loop;
