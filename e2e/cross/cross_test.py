@@ -8,16 +8,16 @@ import pytest
 from harness import ROOT, Cluster, Member, b64, programs, run, wait_for
 
 EMULATOR = os.environ["FAIRLEAD_EMULATOR"].split()
-# Many arm64 kernels use 64 KiB pages. qemu 9 removed the option that reports this size to the program.
+PREFIXES = {"native": [], "emulated": list(EMULATOR)}
+DIRECTORIES = {"native": programs.BIN, "emulated": ROOT / "build/cross/static"}
+# Many arm64 kernels use 64 KiB pages. qemu's option for that maps shared libraries incorrectly, and was removed in version 9.
 if EMULATOR[0] == "qemu-aarch64" and re.search(r"version [78]\.", run(EMULATOR[0], "--version").stdout):
-    EMULATOR += ["-p", "65536"]
-PREFIXES = {"native": [], "emulated": EMULATOR}
-DIRECTORIES = {"native": programs.BIN, "emulated": ROOT / "build/cross/bin"}
+    PREFIXES["emulated"] += ["-p", "65536"]
 both_directions = pytest.mark.parametrize(("first", "second"), [("native", "emulated"), ("emulated", "native")])
 
 
 def run_on(side, name, *arguments):
-    return run(*PREFIXES[side], DIRECTORIES[side] / name, *arguments, timeout=1800).stdout
+    return run(*PREFIXES[side], DIRECTORIES[side] / name, *arguments).stdout
 
 
 def move_to(side, member):
@@ -49,7 +49,8 @@ def test_version_names_the_architecture():
 
 @pytest.mark.parametrize("seed", range(1, 51))
 def test_simulator_hash_is_the_same(seed):
-    native, emulated = (re.search(r"hash \w{16}", run_on(side, "fairlead-sim", "--seed", seed))[0] for side in PREFIXES)
+    commands = [programs.BIN / "fairlead-sim"], [*EMULATOR, ROOT / "build/cross/bin/fairlead-sim"]
+    native, emulated = (re.search(r"hash \w{16}", run(*command, "--seed", seed, timeout=1800).stdout)[0] for command in commands)
     assert native == emulated
 
 
@@ -72,7 +73,8 @@ def test_data_directory_and_snapshot_move(work, first, second):
 
 @both_directions
 def test_mixed_cluster_replicates_and_sends_snapshots(work, pki, first, second):
-    cluster = Cluster(work, peer_tls=pki.issue("peer"), flags=["--snapshot-catchup-entries=1"])
+    cluster = Cluster(work, peer_tls=pki.issue("peer"),
+                      flags=["--snapshot-catchup-entries=1", "--fairlead-checkpoint-tail=1MiB", "--fairlead-log-segment=1MiB"])
     for member, side in zip(cluster, (first, first, second), strict=True):
         move_to(side, member)
     cluster.start()
@@ -83,7 +85,8 @@ def test_mixed_cluster_replicates_and_sends_snapshots(work, pki, first, second):
 
     cluster[2].kill()
     write(cluster[0], "missed")
-    cluster.stop()  # A graceful shutdown truncates the log.
+    for _ in range(80):  # The log retains 64 MiB for followers.
+        cluster[0].put("large", secrets.token_bytes(1 << 20))
     cluster.start()
     assert contents(cluster[0]) == contents(cluster[1]) == contents(cluster[2])
     assert cluster[2].metrics()["fairlead_snapshots_installed_total"] >= 1

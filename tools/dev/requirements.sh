@@ -83,7 +83,7 @@ test_requirements() {
       esac
       ;;
     conformance | v2) echo @e2e ;;
-    cross) echo @cross ;;
+    cross) echo @cross @package ;;
     ctl | interop) echo @interop ;;
     discovery) echo @build dnsmasq-base iproute2 ;;
     docs) echo @docs ;;

@@ -26,8 +26,8 @@
 . "$root/tools/dev/discovery.sh"
 # shellcheck source=../../e2e/quickstart/fresh.sh
 . "$root/e2e/quickstart/fresh.sh"
-# shellcheck source=cross.sh
-. "$root/tools/dev/cross.sh"
+# shellcheck source=static.sh
+. "$root/tools/dev/static.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
@@ -148,6 +148,7 @@ test_cross() {
   say "Building for $cross_arch"
   configure_cross
   compile "$root/build/cross"
+  build_static "$cross_arch" "$root/build/cross"
   [ $# -gt 0 ] || test_unit "$root/build/cross"
   say "$host_arch and $cross_arch together"
   pytest_job cross "FAIRLEAD_EMULATOR=qemu-$cross_cpu -L $sysroot" e2e/cross -n "$jobs" "$@"
