@@ -85,8 +85,8 @@ def test_mixed_cluster_replicates_and_sends_snapshots(work, pki, first, second):
 
     cluster[2].kill()
     write(cluster[0], "missed")
-    for _ in range(80):  # The log retains 64 MiB for followers.
-        cluster[0].put("large", secrets.token_bytes(1 << 20))
+    for _ in range(80):  # This fills several log segments, so the leader truncates its log.
+        cluster[0].put("large", secrets.token_bytes(100_000))
     cluster.start()
     assert contents(cluster[0]) == contents(cluster[1]) == contents(cluster[2])
     assert cluster[2].metrics()["fairlead_snapshots_installed_total"] >= 1
