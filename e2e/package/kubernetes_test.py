@@ -85,7 +85,6 @@ def test_the_cluster_of_the_readme_is_backed_up(pushed, archive):
         kubectl("create", "secret", "generic", "s3", *(f"--from-literal={name}={value}" for name, value in s3.credentials.items()))
         cluster["spec"]["backup"]["store"]["s3"]["endpoint"] = s3.url
         cluster["spec"].setdefault("storage", {})["fixPermissions"] = True
-        schedule["spec"]["immediate"] = True
         kubectl("apply", "-f-", input=yaml.safe_dump_all([cluster, schedule]))
         kubectl("wait", "flc/demo", "--for=condition=Ready", "--timeout=5m")
         kubectl("wait", *wait_for("a backup", lambda: kubectl("get", "flb", "-oname").split()), "--for=condition=Complete", "--timeout=3m")

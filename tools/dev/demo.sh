@@ -17,6 +17,7 @@ tell() {
 }
 
 own_kubernetes() {
+  build_programs kubectl-fairlead
   make_images
   go_programs helm
   kube_up
@@ -108,10 +109,10 @@ next_steps() {
   say "The cluster keeps running. Three things to try:"
   echo
   if [ -z "$context" ]; then
-    echo "   eval \"\$($root/dev e2e kube env)\"        # kubectl and etcdctl of the demo, in this shell"
+    echo "   eval \"\$($root/dev e2e kube env)\"        # sets up kubectl, its fairlead plugin and helm in this shell"
     echo
   fi
-  echo "   1. $prefix get flc,flm,pods,pvc"
+  echo "   1. $prefix get flc,flm,pods,pvc    # includes the volumes that a restore keeps"
   echo "   2. $prefix exec svc/$cluster-client -- etcdctl put color blue"
   echo "   3. $prefix delete pod $(leader_pod) && $prefix get flc demo -w"
   echo
@@ -157,7 +158,7 @@ verb_demo() {
         context=$2 && shift
         ;;
       --context=*) context=${1#*=} ;;
-      *) fail "'./dev demo $1' is unknown" "./dev demo [down] [--local | --context NAME]" ;;
+      *) fail "./dev demo does not accept '$1'" "./dev demo [down] [--local | --context NAME]" ;;
     esac
     shift
   done
@@ -170,7 +171,8 @@ verb_demo() {
     local-run) run_local_demo ;;
     local-down)
       local_down
-      note "the local demo has been removed"
+      note "no local demo remains"
+      [ -z "${ETCDCTL_CACERT:-}" ] || note 'this shell still has client settings; to clear them: unset "${!ETCDCTL_@}"'
       ;;
   esac
 }

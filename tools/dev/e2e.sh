@@ -68,7 +68,7 @@ clean_up() {
 kube_env() {
   [ -e "$admin_kubeconfig" ] || fail "no Kubernetes of ours is up" "./dev demo or ./dev e2e kube up starts one"
   need_go # it names the folders that programs are kept in
-  echo "export KUBECONFIG='$admin_kubeconfig' PATH='$(module_dir kubernetes):$(module_dir etcd):$(module_dir helm)':\"\$PATH\""
+  echo "export KUBECONFIG='$admin_kubeconfig' PATH='$(module_dir kubernetes):$(module_dir etcd):$(module_dir helm):$bin_dir':\"\$PATH\""
 }
 
 verb_e2e() {
