@@ -16,6 +16,7 @@ released_commit=${released_commits[0]}
 # The Go that setup.sh installs if the machine's is missing or too old.
 go_version=1.26.8
 go_checksum=h1:ZOmGe1OnfREDMIdb1Qi4G9JSuDPBLGExZMQ4nis1RXM=
+[ "$host_arch" != arm64 ] || go_checksum=h1:sYL/O6MqS68ML0kjsQ36WoYIpJqkw60TxizWUYUKQMc=
 go_dir=$cache_dir/go-$go_version
 if [ -d "$go_dir" ]; then
   PATH=$go_dir/bin:$PATH
