@@ -164,6 +164,7 @@ TEST(Quantity, ParsesAndFormats) {
   EXPECT_EQ(*parse_quantity("17"), 17);
   EXPECT_EQ(*parse_quantity("500m"), 1);
   for (const char* bad : {"", "Gi", "1Xi", "-1", "1..2", "99Ei"}) EXPECT_FALSE(parse_quantity(bad).is_ok()) << bad;
+  EXPECT_FALSE(parse_quantity("1." + std::string(400, '1')).is_ok());
   EXPECT_EQ(format_quantity(1 << 30), "1Gi");
   EXPECT_EQ(format_quantity(1536), "1536");
   EXPECT_EQ(format_quantity(0), "0");
