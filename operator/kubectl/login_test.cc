@@ -130,7 +130,8 @@ TEST_F(Login, ABrokenPluginIsExplainedAndSendsNothing) {
   use_exec("", "interactiveMode: Always");
   EXPECT_TRUE(list().is(1, "needs a terminal"));
   write_config("exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: ./none, installHint: ask the admin}");
-  EXPECT_TRUE(list().is(1, "not found. ask the admin"));
+  // Under qemu, posix_spawn cannot report a failed exec.
+  EXPECT_TRUE(list().is(1, std::getenv("FAIRLEAD_EMULATOR") ? "exit code 127" : "not found. ask the admin"));
   write_config("exec: {apiVersion: client.authentication.k8s.io/v1alpha1, command: ./login}");
   EXPECT_TRUE(list().is(1, "v1 or v1beta1"));
   EXPECT_EQ(front_->requests(), 0u);
