@@ -2,25 +2,31 @@
 
 #include <cstdlib>
 #include <cstring>
+#include <memory>
 #include <new>
 
 #include "base/check.h"
 
 namespace fairlead {
+namespace {
+
+std::string* string_at(char* memory) { return std::launder(reinterpret_cast<std::string*>(memory)); }
+
+}  // namespace
 
 Bytes::Block* Bytes::allocate(size_t capacity) {
-  void* memory = ::operator new(sizeof(Block) + capacity);
+  void* memory = std::allocator<char>().allocate(sizeof(Block) + capacity);
   auto* block = new (memory) Block;
   block->capacity = capacity;
   return block;
 }
 
-void Bytes::unref() {
-  if (block_ && block_->refs.fetch_sub(1, std::memory_order_acq_rel) == 1) {
-    block_->~Block();
-    ::operator delete(block_);
-  }
-  block_ = nullptr;
+void Bytes::unref(Block* block) {
+  // No other thread can add a reference while this is the only one, so the atomic decrement can be skipped.
+  if (block->refs.load(std::memory_order_acquire) != 1 && block->refs.fetch_sub(1, std::memory_order_acq_rel) != 1)
+    return;
+  if (block->holds_string) std::destroy_at(string_at(chars(block)));
+  std::allocator<char>().deallocate(reinterpret_cast<char*>(block), sizeof(Block) + block->capacity);
 }
 
 Bytes Bytes::copy(std::string_view s) {
@@ -32,19 +38,13 @@ Bytes Bytes::copy(std::string_view s) {
 
 Bytes Bytes::take(std::string s) {
   if (s.empty()) return {};
-  Block* block = allocate(0);
-  block->owned = std::move(s);
-  return {block, block->owned.data(), block->owned.size()};
+  Block* block = allocate(sizeof(std::string));
+  block->holds_string = true;
+  const auto* owned = new (chars(block)) std::string(std::move(s));
+  return {block, owned->data(), owned->size()};
 }
 
 Bytes Bytes::literal(std::string_view s) { return {nullptr, s.data(), s.size()}; }
-
-Bytes Bytes::slice(size_t offset, size_t size) const {
-  CHECK(offset <= size_ && size <= size_ - offset);
-  if (size == 0) return {};
-  ref();
-  return {block_, data_ + offset, size};
-}
 
 Bytes Bytes::slice_of(std::string_view part) const {
   if (part.empty()) return {};
@@ -54,7 +54,7 @@ Bytes Bytes::slice_of(std::string_view part) const {
 
 size_t Bytes::block_size() const {
   if (!block_) return size_;
-  return sizeof(Block) + (block_->capacity ? block_->capacity : block_->owned.capacity());
+  return sizeof(Block) + block_->capacity + (block_->holds_string ? string_at(chars(block_))->capacity() : 0);
 }
 
 BytesBuilder::BytesBuilder(size_t capacity) : block_(Bytes::allocate(capacity)), capacity_(capacity) {}

@@ -12,6 +12,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
+
 namespace fairlead {
 
 class Bytes {
@@ -28,7 +30,9 @@ class Bytes {
     std::swap(size_, o.size_);
     return *this;
   }
-  ~Bytes() { unref(); }
+  ~Bytes() {
+    if (block_) unref(block_);
+  }
 
   static Bytes copy(std::string_view s);  // one allocation
   // Takes storage over from a string (one small allocation besides; the characters are not copied).
@@ -43,7 +47,12 @@ class Bytes {
   std::string to_string() const { return std::string(view()); }
 
   // Shares the storage. offset and size must lie within this slice.
-  Bytes slice(size_t offset, size_t size) const;
+  Bytes slice(size_t offset, size_t size) const {
+    CHECK(offset <= size_ && size <= size_ - offset);
+    if (size == 0) return {};
+    ref();
+    return {block_, data_ + offset, size};
+  }
   // A slice around a view that points into this object's storage.
   Bytes slice_of(std::string_view part) const;
   // Bytes of the whole shared block: what keeping this slice keeps in memory.
@@ -55,14 +64,14 @@ class Bytes {
   friend class BytesBuilder;
   struct Block {
     std::atomic<uint32_t> refs{1};
-    size_t capacity = 0;  // of the characters that follow this header, 0 if owned holds them
-    std::string owned;
+    bool holds_string = false;  // A std::string follows this header, instead of the characters.
+    size_t capacity = 0;        // bytes that follow this header
   };
   Bytes(Block* block, const char* data, size_t size) : block_(block), data_(data), size_(size) {}
   void ref() const {
     if (block_) block_->refs.fetch_add(1, std::memory_order_relaxed);
   }
-  void unref();
+  static void unref(Block* block);
   static Block* allocate(size_t capacity);
   static char* chars(Block* block) { return reinterpret_cast<char*>(block + 1); }
 

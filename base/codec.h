@@ -30,8 +30,13 @@ inline Int load_fixed(const char* in) {
 }
 
 constexpr size_t kVarintMax = 10;
-size_t varint_size(uint64_t value);
-char* store_varint(char* out, uint64_t value);  // returns the end; needs kVarintMax bytes of room
+constexpr size_t varint_size(uint64_t value) { return (static_cast<size_t>(std::bit_width(value | 1)) * 9 + 64) / 64; }
+// Returns the end. `out` needs space for varint_size(value) bytes.
+inline char* store_varint(char* out, uint64_t value) {
+  for (; value >= 0x80; value >>= 7) *out++ = static_cast<char>(value | 0x80);
+  *out++ = static_cast<char>(value);
+  return out;
+}
 void put_varint(std::string& out, uint64_t value);
 inline void put_lengthed(std::string& out, std::string_view s) {
   put_varint(out, s.size());
@@ -59,7 +64,10 @@ class Reader {
     p_ += sizeof(Int);
     return value;
   }
-  uint64_t varint();
+  uint64_t varint() {
+    if (p_ != end_ && static_cast<unsigned char>(*p_) < 0x80) return static_cast<unsigned char>(*p_++);
+    return long_varint();
+  }
   std::string_view bytes(size_t n) {
     if (remaining() < n) return fail(), std::string_view{};
     std::string_view out(p_, n);
@@ -73,6 +81,7 @@ class Reader {
   }
 
  private:
+  uint64_t long_varint();
   void fail() {
     ok_ = false;
     p_ = end_;
