@@ -62,6 +62,9 @@ enum class PlantedBug : uint8_t {
   kV2WatchJump,            // v2: watchers miss what an installed snapshot brought
   kV2ExpiresEarly,         // v2: the leader expires nodes two seconds early
   kV2ExpirationsLost,      // v2: nodes that were loaded from a checkpoint never expire
+  kMinorityDeposesLeader,  // a follower grants an early vote without evidence of its own that the leader is gone
+  kFailoverUnlimited,      // early elections are not rate limited
+  kLeaseNotExtended,       // a new leader does not extend leases for the time that its predecessor may still renew them
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way

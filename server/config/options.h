@@ -127,6 +127,8 @@ struct Options {
   int64_t fairlead_free_space_floor_bytes = 64 << 20;
   int64_t fairlead_v2_quota_bytes = 256 << 20;
   std::string fairlead_log_io = "auto";
+  std::string fairlead_io_threads = "auto";
+  std::string fairlead_compression = "zstd";
   int64_t fairlead_memory_limit_bytes = 0;  // 0: half of the cgroup's limit, or of the machine
   bool fairlead_skip_memory_check = false;
   int64_t fairlead_value_cache_bytes = 0;   // 0: a quarter of the memory limit, at most 64 MiB

@@ -171,6 +171,10 @@ class Workers {
   virtual ~Workers() = default;
   // `work` runs on a worker thread and must not touch loop state; then `done` runs on the loop.
   virtual void run(std::function<void()> work, std::function<void()> done) = 0;
+  // Like run(), for bulk work that must not delay requests: it yields the CPU to the loop and to the jobs of run().
+  virtual void run_background(std::function<void()> work, std::function<void()> done) {
+    run(std::move(work), std::move(done));
+  }
 };
 
 enum class LogLevel : uint8_t { kDebug, kInfo, kWarn, kError, kFatal };

@@ -70,6 +70,7 @@ struct Config {
   size_t checkpoint_tail_bytes = 32 << 20;
   size_t checkpoint_log_bytes = 64 << 20;
   io::Nanos checkpoint_interval = 300 * io::kSecond;
+  bool compression = true;  // of new data files, from state::kLevelCompression on
   storage::CleanerOptions cleaner;
   storage::ScrubberOptions scrubber;
   int64_t quota_bytes = 0;              // of logical bytes; 0: kQuotaDefaultBytes, negative: none
