@@ -1,9 +1,14 @@
 #include "server/process/allocator.h"
 
 #include <malloc.h>
+#include <sys/mman.h>
 
+#include <array>
+#include <bit>
 #include <cstdlib>
+#include <mutex>
 #include <new>
+#include <utility>
 
 namespace fairlead::server {
 namespace {
@@ -17,11 +22,67 @@ struct Block {
 };
 struct FreeList {
   Block* first = nullptr;
-  size_t capacity_left = 0;  // Stays 0 on other threads, whose lists would never be emptied.
+  size_t capacity_left = 0;  // 0 unless the thread has enabled its cache
 };
 constinit thread_local FreeList free_lists[kClasses];
 
+// Large blocks have 16 size classes for each power of two.
+constexpr size_t kLargeBytesMin = 128 << 10;
+constexpr size_t kLargeClasses = 5 * 16 + 1;
+struct LargeCache {
+  std::mutex mutex;
+  std::array<Block*, kLargeClasses> lists{};
+  size_t bytes = 0, bytes_max = 0;
+};
+constinit LargeCache large;
+
+// Returns the number of blocks.
+size_t free_all(Block* first) {
+  size_t count = 0;
+  for (; first != nullptr; ++count) std::free(std::exchange(first, first->next));
+  return count;
+}
+
 #ifndef FAIRLEAD_SANITIZED
+constexpr size_t kHugePageBytes = 2 << 20;
+constexpr size_t large_class_bytes(size_t size_class) {
+  return kLargeBytesMin / 16 * (16 + size_class % 16) << size_class / 16;
+}
+// Returns the largest class that is not larger than `bytes`.
+constexpr size_t large_class_within(size_t bytes) {
+  const auto power = static_cast<size_t>(std::bit_width(bytes / kLargeBytesMin)) - 1;
+  return 16 * power + (bytes >> power) / (kLargeBytesMin / 16) - 16;
+}
+
+[[gnu::noinline]] void* allocate_large(size_t bytes) {
+  size_t size_class = large_class_within(bytes);
+  if (large_class_bytes(size_class) < bytes) ++size_class;
+  if (size_class < kLargeClasses) {
+    std::lock_guard lock(large.mutex);
+    if (Block*& first = large.lists[size_class]) {
+      large.bytes -= large_class_bytes(size_class);
+      return std::exchange(first, first->next);
+    }
+  }
+  if (bytes % kHugePageBytes != 0)
+    return std::malloc(size_class < kLargeClasses ? large_class_bytes(size_class) : bytes);
+  void* memory = std::aligned_alloc(kHugePageBytes, bytes);
+  if (memory != nullptr) madvise(memory, bytes, MADV_HUGEPAGE);  // On failure, the block keeps ordinary pages.
+  return memory;
+}
+
+[[gnu::noinline]] void release_large(void* memory) {
+  if (const size_t size_class = large_class_within(malloc_usable_size(memory)); size_class < kLargeClasses) {
+    std::lock_guard lock(large.mutex);
+    if (large.bytes + large_class_bytes(size_class) <= large.bytes_max) {
+      large.bytes += large_class_bytes(size_class);
+      large.lists[size_class] = new (memory) Block{large.lists[size_class]};
+      return;
+    }
+  }
+  std::free(memory);
+}
+
 constexpr size_t class_for(size_t bytes) { return bytes <= class_bytes(0) ? 0 : (bytes - 9) / 16; }
 
 void* allocate(size_t bytes) {
@@ -35,12 +96,13 @@ void* allocate(size_t bytes) {
     }
     bytes = class_bytes(class_for(bytes));
   }
-  return std::malloc(bytes);
+  return bytes < kLargeBytesMin ? std::malloc(bytes) : allocate_large(bytes);
 }
 
-void release(void* memory, size_t size_class) {
-  if (memory == nullptr || size_class >= kClasses || free_lists[size_class].capacity_left == 0)
-    return std::free(memory);
+void release(void* memory, size_t bytes, size_t size_class) {
+  if (memory == nullptr) return;
+  if (bytes >= kLargeBytesMin) return release_large(memory);
+  if (size_class >= kClasses || free_lists[size_class].capacity_left == 0) return std::free(memory);
   FreeList& list = free_lists[size_class];
   list.first = new (memory) Block{list.first};
   --list.capacity_left;
@@ -52,21 +114,42 @@ void release(void* memory, size_t size_class) {
 // Record chunks are hundreds of KiB. Mapping each one separately returns it to the system when freed, instead of
 // fragmenting the heap. Setting the threshold also disables glibc's dynamic adjustment.
 void tune_allocator() {
-  mallopt(M_MMAP_THRESHOLD, 128 * 1024);
+  mallopt(M_MMAP_THRESHOLD, kLargeBytesMin);
   mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than one page of a paginated Range allocates and frees
   mallopt(M_ARENA_MAX, 2);
-  for (FreeList& list : free_lists)
-    if (list.first == nullptr) list.capacity_left = kCachedBlocksMax;
+  cache_allocations_on_this_thread();
+}
+
+void cache_allocations_on_this_thread() {
+  struct ThreadCache {
+    ThreadCache() {
+      for (FreeList& list : free_lists) list.capacity_left = kCachedBlocksMax;
+    }
+    ~ThreadCache() {
+      for (FreeList& list : free_lists) free_all(std::exchange(list, {}).first);
+    }
+  };
+  thread_local const ThreadCache cache;
+}
+
+void cache_large_blocks(size_t bytes_max) {
+  std::lock_guard lock(large.mutex);
+  large.bytes_max = bytes_max;
 }
 
 void trim_allocator() {
-  for (FreeList& list : free_lists) {
-    for (; Block* block = list.first; ++list.capacity_left) {
-      list.first = block->next;
-      std::free(block);
-    }
-  }
+  for (FreeList& list : free_lists) list.capacity_left += free_all(std::exchange(list.first, nullptr));
+  std::unique_lock lock(large.mutex);
+  const auto lists = std::exchange(large.lists, {});
+  large.bytes = 0;
+  lock.unlock();
+  for (Block* first : lists) free_all(first);
   malloc_trim(0);
+}
+
+size_t cached_large_bytes() {
+  std::lock_guard lock(large.mutex);
+  return large.bytes;
 }
 
 size_t cached_blocks() {
@@ -88,11 +171,11 @@ void* operator new(size_t bytes) {
 void* operator new(size_t bytes, const std::nothrow_t&) noexcept { return fairlead::server::allocate(bytes); }
 
 void operator delete(void* memory, size_t bytes) noexcept {
-  fairlead::server::release(memory, fairlead::server::class_for(bytes));
+  fairlead::server::release(memory, bytes, fairlead::server::class_for(bytes));
 }
 
 void operator delete(void* memory) noexcept {
   const size_t bytes = malloc_usable_size(memory), least = fairlead::server::class_bytes(0);
-  bytes < least ? std::free(memory) : fairlead::server::release(memory, (bytes - least) / 16);
+  bytes < least ? std::free(memory) : fairlead::server::release(memory, bytes, (bytes - least) / 16);
 }
 #endif

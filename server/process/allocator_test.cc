@@ -48,5 +48,39 @@ TEST(Allocator, OtherThreadsKeepNothing) {
   }).join();
 }
 
+TEST(Allocator, AnotherThreadCanEnableItsCache) {
+  std::thread([] {
+    cache_allocations_on_this_thread();
+    churn(100, 100);
+    EXPECT_GE(cached_blocks(), 100u);
+  }).join();
+}
+
+TEST(Allocator, LargeBlocksAreReusedAcrossThreadsUpToTheLimit) {
+  tune_allocator();
+  trim_allocator();
+  cache_large_blocks(1 << 20);
+  std::thread([] { churn(10, 256 << 10); }).join();
+  EXPECT_EQ(cached_large_bytes(), 1u << 20);
+  void* volatile block = ::operator new(255 << 10);
+  EXPECT_EQ(cached_large_bytes(), 768u << 10);
+  ::operator delete(block);
+  trim_allocator();
+  EXPECT_EQ(cached_large_bytes(), 0u);
+}
+
+TEST(Allocator, ALargeBlockIsNeverTooSmall) {
+  tune_allocator();
+  cache_large_blocks(256 << 20);
+  for (size_t boundary = 120 << 10; boundary < 7 << 20; boundary += 8 << 10) {
+    for (size_t wanted : {boundary - 1, boundary, boundary + 1}) {
+      void* block = ::operator new(wanted);
+      ASSERT_GE(malloc_usable_size(block), wanted);
+      wanted % 3 == 0 ? ::operator delete(block, wanted) : ::operator delete(block);
+    }
+  }
+  trim_allocator();
+}
+
 }  // namespace
 }  // namespace fairlead::server

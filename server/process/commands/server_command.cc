@@ -156,6 +156,7 @@ class ServerProcess {
         {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
     trim_allocator();  // Release the memory used during startup.
+    cache_large_blocks(member_->node().config().checkpoint_tail_bytes);  // Each checkpoint frees about this much.
     trim_later();
     return {};
   }
@@ -216,11 +217,15 @@ class ServerProcess {
                                 "data"}});
   }
 
-  // Returns the memory that checkpoints have freed to the system.
+  // Returns free memory to the system, except during heavy writes, which would allocate it again at once. Unmapping
+  // takes milliseconds, so a worker does it.
   void trim_later() {
     world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
       const uint64_t checkpoints = member_->node().stats().checkpoints;
-      if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints) trim_allocator();
+      if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints)
+        trim_due_ = true;
+      else if (std::exchange(trim_due_, false) || cached_large_bytes() > 0)
+        w_.workers->run(trim_allocator, [] {});
       trim_later();
     });
   }
@@ -253,6 +258,7 @@ class ServerProcess {
   std::unique_ptr<server_member::Member> member_;
   std::unique_ptr<io::Watchdog> watchdog_;  // destroyed before the listeners that it shares
   uint64_t checkpoints_seen_ = 0;
+  bool trim_due_ = false;
   bool inside_start_ = false;
   bool stopping_ = false;
   int exit_code_ = 0;
