@@ -1,5 +1,6 @@
 #include "server/api/watch.h"
 
+#include <algorithm>
 #include <deque>
 
 #include "base/codec.h"
@@ -20,23 +21,20 @@ char* store_field(char* p, int number, uint64_t value) {
   return store_varint(p, value);
 }
 
-// WatchResponse up to its events (field 11, the last).
-size_t watch_head_bound(const Header& header, const mvcc::WatchMessage& m) {
-  return header_field_size(header) + 6 * (1 + kVarintMax) + m.cancel_reason.size();
-}
-char* store_watch_head(char* p, const Header& header, const mvcc::WatchMessage& m, bool more_follows = false) {
-  p = store_header_field(p, header);
+// Encodes the fields of a WatchResponse that precede its events (field 11, the last). `header` is already encoded.
+Bytes encode_watch_head(std::string_view header, const mvcc::WatchMessage& m, bool more_follows = false) {
+  BytesBuilder builder(header.size() + 6 * (1 + kVarintMax) + m.cancel_reason.size());
+  char* p = std::copy(header.begin(), header.end(), builder.data());
   p = store_field(p, 2, static_cast<uint64_t>(m.watch_id));
   p = store_field(p, 3, m.created);
   p = store_field(p, 4, m.canceled);
   p = store_field(p, 5, static_cast<uint64_t>(m.compact_revision));
   if (!m.cancel_reason.empty()) {
     *p++ = static_cast<char>(6 << 3 | 2);
-    p = store_varint(p, m.cancel_reason.size());
-    std::memcpy(p, m.cancel_reason.data(), m.cancel_reason.size());
-    p += m.cancel_reason.size();
+    p = std::copy(m.cancel_reason.begin(), m.cancel_reason.end(), store_varint(p, m.cancel_reason.size()));
   }
-  return store_field(p, 7, more_follows);
+  const auto size = static_cast<size_t>(store_field(p, 7, more_follows) - builder.data());
+  return std::move(builder).finish(size);
 }
 
 // A view of `r`.
@@ -82,32 +80,21 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
     if (open_) service_.node().watches().set_ready(stream_, true);
   }
 
-  // The heads of a batch share one allocation: with many watchers on a stream it is the dearest part of an event.
   void on_batch(const mvcc::WatchBatch& batch) override {
     FAILPOINT(beforeSendWatchResponse);
-    size_t bound = 0;
-    for (const mvcc::WatchMessage& m : batch.messages) bound += watch_head_bound(service_.header(m.revision), m);
-    BytesBuilder builder(bound);
-    char* end = builder.data();
-    ends_.clear();
+    Bytes header;
+    int64_t header_revision = -1;
     for (const mvcc::WatchMessage& m : batch.messages) {
-      end = store_watch_head(end, service_.header(m.revision), m);
-      ends_.push_back(static_cast<size_t>(end - builder.data()));
-    }
-    size_t used = ends_.empty() ? 0 : ends_.back();
-    Bytes heads = std::move(builder).finish(used);
-    size_t begin = 0;
-    for (size_t i = 0; i < batch.messages.size(); ++i) {
-      const mvcc::WatchMessage& m = batch.messages[i];
-      if (m.may_split && send_fragments(batch, m)) {
-        begin = ends_[i];
-        continue;
+      if (std::exchange(header_revision, m.revision) != m.revision)
+        header = encode_header_only(service_.header(m.revision));
+      if (m.may_split && send_fragments(batch, m, header.view())) continue;
+      parts_.resize(1 + m.events_end - m.events_begin);
+      parts_[0] = encode_watch_head(header.view(), m);
+      for (size_t i = 1; i < parts_.size(); ++i) {
+        // Consecutive watchers often share an event. Keeping its reference saves two atomic operations.
+        const Bytes& event = batch.events[m.events_begin + i - 1];
+        if (parts_[i].data() != event.data()) parts_[i] = event;
       }
-      parts_.clear();
-      parts_.push_back(heads.slice(begin, ends_[i] - begin));
-      begin = ends_[i];
-      parts_.insert(parts_.end(), batch.events.begin() + static_cast<ptrdiff_t>(m.events_begin),
-                    batch.events.begin() + static_cast<ptrdiff_t>(m.events_end));
       call_->send_message(std::span<const Bytes>(parts_));
     }
     parts_.clear();
@@ -158,23 +145,19 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   }
   // The events of a message that is too large for a client's limit, in several: all but the last say that more follows.
   // False: it is not too large.
-  bool send_fragments(const mvcc::WatchBatch& batch, const mvcc::WatchMessage& m) {
+  bool send_fragments(const mvcc::WatchBatch& batch, const mvcc::WatchMessage& m, std::string_view header) {
     size_t limit = service_.node().config().request_bytes_max + kGrpcOverheadBytes;
     size_t total = 0;
     for (size_t i = m.events_begin; i < m.events_end; ++i) total += batch.events[i].size();
     if (total < limit || m.events_end - m.events_begin < 2) return false;
-    Header header = service_.header(m.revision);
     for (size_t i = m.events_begin; i < m.events_end;) {
-      parts_.assign(1, Bytes());
-      size_t size = watch_head_bound(header, m);
+      parts_.assign(1, encode_watch_head(header, m, true));
+      size_t size = parts_[0].size();
       do {
         size += batch.events[i].size();
         parts_.push_back(batch.events[i++]);
       } while (i < m.events_end && size + batch.events[i].size() < limit);
-      BytesBuilder head(watch_head_bound(header, m));
-      char* end = store_watch_head(head.data(), header, m, i < m.events_end);
-      size_t used = static_cast<size_t>(end - head.data());
-      parts_[0] = std::move(head).finish(used);
+      if (i == m.events_end) parts_[0] = encode_watch_head(header, m);
       call_->send_message(std::span<const Bytes>(parts_));
     }
     return true;
@@ -196,7 +179,6 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   std::deque<etcdserverpb::WatchRequest> waiting_;
   Lifetime lifetime_;
   std::vector<Bytes> parts_;
-  std::vector<size_t> ends_;
 };
 
 }  // namespace

@@ -13,6 +13,7 @@ namespace fairlead::mvcc {
 namespace {
 
 constexpr size_t kStreamBytes = 2048;  // with its call
+constexpr size_t kExpectedMessagesMax = 256;
 constexpr int64_t kInvalidId = -1;
 // The work of a fan-out is counted in events. It includes what sending them will cost.
 constexpr size_t kWorkPerWatcher = 2;
@@ -379,6 +380,7 @@ std::vector<WatchBatch> WatchHub::take() {
   for (Stream* s : impl_->dirty) {
     s->dirty = false;
     impl_->pending_events -= s->out.events.size();
+    s->expected_messages = std::min(s->out.messages.size(), kExpectedMessagesMax);
     out.push_back(std::move(s->out));
     s->out = {};
     s->out.stream = s->id;

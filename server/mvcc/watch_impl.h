@@ -95,6 +95,8 @@ struct WatchHub::Impl {
     if (!s.dirty) {
       s.dirty = true;
       dirty.push_back(&s);
+      s.out.messages.reserve(s.expected_messages);
+      s.out.events.reserve(s.expected_messages);
     }
     WatchMessage& m = s.out.messages.emplace_back();
     m.watch_id = id;

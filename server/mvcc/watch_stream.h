@@ -64,6 +64,7 @@ struct Stream {
   // revision sent to each watcher.
   size_t excess_bytes = 0;
   WatchBatch out;
+  size_t expected_messages = 0;  // the initial capacity of `out`, estimated from the previous batch
 };
 
 }  // namespace fairlead::mvcc::watch_internal

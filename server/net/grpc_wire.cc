@@ -12,8 +12,8 @@ namespace fairlead::net {
 namespace {
 
 constexpr size_t kTimeoutDigitsMax = 8;
-constexpr size_t kPartsKept = 64;  // capacity an empty queue keeps
-constexpr size_t kPartsFirst = 4;
+constexpr size_t kPartsKept = 32;  // capacity an empty queue keeps
+constexpr size_t kPartsFirst = 2;
 constexpr size_t kBodyReserveBytes = 64 * 1024;  // reserved for an announced body before its bytes are here
 
 io::Nanos unit_of(char c) {
@@ -128,6 +128,11 @@ void MessageQueue::push(std::span<const Bytes> parts, bool compressed) {
   Part& first = parts_.emplace_back();
   write_header(first.header, size, compressed);
   first.header_bytes = kMessageHeaderBytes;
+  if (!parts.empty() && parts[0].size() <= sizeof first.header - kMessageHeaderBytes) {
+    std::copy_n(parts[0].data(), parts[0].size(), reinterpret_cast<char*>(first.header) + kMessageHeaderBytes);
+    first.header_bytes += static_cast<uint8_t>(parts[0].size());
+    parts = parts.subspan(1);
+  }
   if (!parts.empty()) first.bytes = parts[0];
   for (size_t i = 1; i < parts.size(); ++i) {
     if (parts[i].empty()) continue;

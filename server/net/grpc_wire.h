@@ -60,10 +60,12 @@ class MessageQueue {
   void clear();
 
  private:
+  // The first part of a message starts with the gRPC header. A short first buffer, such as a response header, is copied
+  // after it, which is cheaper than sharing it.
   struct Part {
     Bytes bytes;
-    unsigned char header[kMessageHeaderBytes];
-    uint8_t header_bytes;  // 5 for the first part of a message, else 0
+    unsigned char header[55];
+    uint8_t header_bytes;
   };
   std::vector<Part> parts_;
   size_t head_ = 0;
