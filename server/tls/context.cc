@@ -12,6 +12,8 @@
 #include "base/x509_issuer.h"
 #include "server/tls/engine.h"
 #include "server/tls/gate.h"
+#include "server/tls/library.h"
+#include "server/tls/tickets.h"
 
 namespace fairlead::tls {
 namespace {
@@ -22,8 +24,6 @@ struct Deleter {
 };
 using CrlPtr = std::unique_ptr<X509_CRL, Deleter<X509_CRL, X509_CRL_free>>;
 using CtxPtr = std::unique_ptr<SSL_CTX, Deleter<SSL_CTX, SSL_CTX_free>>;
-
-constexpr unsigned char kSessionContext[] = "fairlead";
 
 int no_password(char*, int, int, void*) { return 0; }
 
@@ -119,6 +119,17 @@ Status load_authorities(SSL_CTX* ctx, const Config& config, std::string_view pem
   return {};
 }
 
+// If the certificate file has no intermediate CAs, adds them from the trusted CAs. OpenSSL would otherwise build and
+// verify this chain in every handshake. An incomplete chain is not an error, because the peer may have the rest.
+void complete_chain(SSL_CTX* ctx) {
+  SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(ctx, &chain);
+  if (chain || !SSL_CTX_get0_certificate(ctx)) return;
+  SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+  ERR_clear_error();
+}
+
 Status set_protocol(SSL_CTX* ctx, const Config& config) {
   ASSIGN_OR_RETURN(int version_min, tls_version(config.version_min));
   ASSIGN_OR_RETURN(int version_max, tls_version(config.version_max));
@@ -133,7 +144,7 @@ Status set_protocol(SSL_CTX* ctx, const Config& config) {
   SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                SSL_OP_PRIORITIZE_CHACHA);
   // An idle connection holds no record buffers.
-  SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+  SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   return {};
 }
 
@@ -258,7 +269,7 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
   std::shared_ptr<Material> m(new Material);
   m->config_ = config_;
   if (!config_.empty()) {
-    CtxPtr server(SSL_CTX_new(TLS_server_method()));
+    CtxPtr server(SSL_CTX_new_ex(handshake_library(), nullptr, TLS_server_method()));
     RETURN_IF_ERROR(set_protocol(server.get(), config_));
     RETURN_IF_ERROR(use_certificate(server.get(), config_.cert_file, files.cert, config_.key_file, files.key));
     if (config_.wants_client_certificate()) {
@@ -266,10 +277,8 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
       SSL_CTX_set_verify(server.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify_certificate);
     }
     SSL_CTX_set_alpn_select_cb(server.get(), choose_alpn, nullptr);
-    SSL_CTX_set_session_cache_mode(server.get(), SSL_SESS_CACHE_OFF);  // tickets alone
-    SSL_CTX_set_session_id_context(server.get(), kSessionContext, sizeof kSessionContext - 1);
-    SSL_CTX_set_num_tickets(server.get(), 1);
-    SSL_CTX_set_timeout(server.get(), kTlsSessionSeconds);
+    enable_session_tickets(server.get());
+    complete_chain(server.get());
     m->not_after_seconds_ = not_after(server.get());
     m->server_ = server.release();
   }
@@ -284,6 +293,7 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
   if (config_.forbid_common_name)
     RETURN_IF_ERROR(check_no_common_name(client.get(), own ? config_.client_cert_file : config_.cert_file));
   RETURN_IF_ERROR(load_authorities(client.get(), config_, files.ca, false));
+  complete_chain(client.get());
   if (!config_.self_signed) SSL_CTX_set_verify(client.get(), SSL_VERIFY_PEER, verify_certificate);
   m->client_ = client.release();
   if (!config_.crl_file.empty()) {

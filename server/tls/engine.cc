@@ -5,14 +5,23 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <cstring>
+#include <cstdio>
 
 #include "base/check.h"
+#include "server/tls/library.h"
 
 namespace fairlead::tls {
 namespace {
 
 constexpr size_t kRecordBytes = 16 * 1024;
+
+// An idle connection holds no record buffers. While more records follow, OpenSSL must not free them after each one.
+void keep_buffers(SSL* ssl, bool keep) {
+  if (keep)
+    SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+  else
+    SSL_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+}
 
 bool is_address(const std::string& host) {
   ASN1_OCTET_STRING* ip = a2i_IPADDRESS(host.c_str());
@@ -97,22 +106,21 @@ struct TlsBio {
     auto* engine = static_cast<Engine*>(BIO_get_data(bio));
     BIO_clear_retry_flags(bio);
     if (size <= 0) return 0;
-    auto room = static_cast<size_t>(size);
-    size_t kept = engine->rest_.size() - engine->rest_offset_;
-    if (kept > 0) {
-      size_t n = std::min(room, kept);
-      std::memcpy(data, engine->rest_.data() + engine->rest_offset_, n);
-      engine->rest_offset_ += n;
-      return static_cast<int>(n);
-    }
-    if (engine->in_.empty()) {
+    if (!has_input(*engine)) {
       BIO_set_retry_read(bio);
       return -1;
     }
-    size_t n = std::min(room, engine->in_.size());
-    std::memcpy(data, engine->in_.data(), n);
-    engine->in_.remove_prefix(n);
+    size_t n = engine->rest_.copy(data, static_cast<size_t>(size), engine->rest_offset_);
+    engine->rest_offset_ += n;
+    if (n == 0) {
+      n = engine->in_.copy(data, static_cast<size_t>(size));
+      engine->in_.remove_prefix(n);
+    }
+    if (!has_input(*engine)) keep_buffers(engine->ssl_, false);
     return static_cast<int>(n);
+  }
+  static bool has_input(const Engine& engine) {
+    return engine.rest_offset_ < engine.rest_.size() || !engine.in_.empty();
   }
   static long control(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
   static int create(BIO* bio) {
@@ -171,7 +179,7 @@ Engine::Engine(std::shared_ptr<const Material> material, bool server, const std:
 Engine::~Engine() { SSL_free(ssl_); }
 
 void Engine::begin(std::string_view in, std::string& out) {
-  ERR_clear_error();
+  if (ERR_peek_error() != 0) ERR_clear_error();  // Clearing visits every slot, even of an empty queue.
   in_ = in;
   out_ = &out;
 }
@@ -213,18 +221,15 @@ Status Engine::failure(int result) {
 
 Engine::Step Engine::handshake(std::string_view in, std::string& out) {
   begin(in, out);
+  // OpenSSL parses the certificate in a ticket with the thread's default context. Null leaves that unchanged.
+  OSSL_LIB_CTX* previous = OSSL_LIB_CTX_set0_default(server_ ? handshake_library() : nullptr);
   int result = SSL_do_handshake(ssl_);
+  OSSL_LIB_CTX_set0_default(previous);
   Step step = Step::kDone;
   if (result != 1) {
     int code = SSL_get_error(ssl_, result);
     step = code == SSL_ERROR_WANT_READ || code == SSL_ERROR_WANT_WRITE ? Step::kMore : Step::kFailed;
     if (step == Step::kFailed) error_ = failure(result);
-  } else if (X509* leaf = SSL_get0_peer_certificate(ssl_); leaf && SSL_session_reused(ssl_)) {
-    // A resumed session brings its certificate along unjudged; the files are the same as then, the time is not.
-    if (X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0) {
-      error_ = Status(Code::kUnauthenticated, "tls: failed to verify certificate: certificate has expired");
-      step = Step::kFailed;
-    }
   }
   end();
   return step;
@@ -251,7 +256,8 @@ bool Engine::names_address(const std::string& address) const {
 Engine::Read Engine::read(std::string_view in, std::span<char> into, std::string& out) {
   begin(in, out);
   Read got;
-  while (got.bytes < into.size()) {
+  keep_buffers(ssl_, TlsBio::has_input(*this));
+  while (got.bytes < into.size() && (TlsBio::has_input(*this) || SSL_pending(ssl_) > 0)) {
     size_t n = 0;
     int result = SSL_read_ex(ssl_, into.data() + got.bytes, into.size() - got.bytes, &n);
     if (result == 1) {
@@ -280,29 +286,27 @@ bool Engine::write_record(std::string_view bytes) {
 size_t Engine::write(std::span<const std::string_view> parts, size_t bytes_max, std::string& out) {
   static thread_local std::unique_ptr<char[]> record(new char[kRecordBytes]);
   begin({}, out);
-  size_t taken = 0, gathered = 0, start = out.size();
-  bool good = true;
-  for (size_t i = 0; i < parts.size() && good && out.size() - start < bytes_max; ++i) {
-    std::string_view part = parts[i];
-    while (!part.empty() && good && out.size() - start < bytes_max) {
-      size_t n = std::min(part.size(), kRecordBytes - gathered);
-      bool last = i + 1 == parts.size();
-      if (gathered == 0 && (n == kRecordBytes || (last && n == part.size()))) {
-        good = write_record(part.substr(0, n));  // uncopied
-        if (good) taken += n;
-      } else {
-        std::memcpy(record.get() + gathered, part.data(), n);
-        gathered += n;
-        if (gathered == kRecordBytes) {
-          good = write_record({record.get(), gathered});
-          if (good) taken += gathered;
-          gathered = 0;
-        }
-      }
-      part.remove_prefix(n);
+  size_t total = 0, taken = 0, next = 0;
+  for (std::string_view part : parts) total += part.size();
+  total = std::min(total, bytes_max);
+  std::string_view part;
+  const auto take = [&](size_t size_max) {
+    while (part.empty()) part = parts[next++];
+    const std::string_view piece = part.substr(0, size_max);
+    part.remove_prefix(piece.size());
+    return piece;
+  };
+  while (taken < total) {
+    const size_t size = std::min(kRecordBytes, total - taken);
+    std::string_view plain = take(size);
+    if (plain.size() < size) {
+      for (size_t n = plain.copy(record.get(), size); n < size;) n += take(size - n).copy(record.get() + n, size - n);
+      plain = {record.get(), size};
     }
+    keep_buffers(ssl_, taken + size < total);
+    if (!write_record(plain)) break;
+    taken += size;
   }
-  if (good && gathered > 0 && write_record({record.get(), gathered})) taken += gathered;
   end();
   return taken;
 }

@@ -132,7 +132,6 @@ void Stream::read_handshake() {
 void Stream::submit_step() {
   if (step_running_) return;
   step_running_ = true;
-  update_reading();
   job_->now = loop_.now();
   job_->in = std::exchange(input_, std::string());
   gate_->run(
@@ -339,8 +338,8 @@ void Stream::on_readable() {
       return;
     }
     case State::kHandshake:
-      if (!step_running_) read_handshake();
-      return;
+      // Pausing costs two system calls, so a step pauses reading only if input arrives while it runs.
+      return step_running_ ? update_reading() : read_handshake();
     case State::kLinger:
       return discard();
     case State::kOpen:
