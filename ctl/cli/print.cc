@@ -434,7 +434,6 @@ void Printer::endpoint_status(const std::vector<EndpointStatus>& all) {
       line("\"Leader\" : " + number(s.leader()));
       line(std::string("\"IsLearner\" : ") + truth(s.islearner()));
       line("\"RaftIndex\" : " + number(s.raftindex()));
-      line("\"RaftTerm\" : " + number(s.raftterm()));
       line("\"RaftAppliedIndex\" : " + number(s.raftappliedindex()));
       line("\"Errors\" : [" + join(s.errors(), " ") + "]");
       line("\"Endpoint\" : " + go_quote(e.endpoint));

@@ -70,7 +70,7 @@ def test_a_healthy_cluster_has_no_finding(cluster):
     assert [m["answers"] for m in out["members"]] == [True] * 3 and out["leader"] in ("m0", "m1", "m2")
     assert sorted(m["role"] for m in out["members"]) == ["follower", "follower", "leader"]
     for m in out["members"]:
-        assert m["version"] == "3.7.1" and m["dbSizeQuota"] > 0 and m["healthy"], m
+        assert m["version"] == "3.7.5" and m["dbSizeQuota"] > 0 and m["healthy"], m
         assert abs(m["clockAheadSeconds"]) < 60
     code, found, out = doctor(cluster, "--strict")
     assert (code, found) == (0, []), out
@@ -80,7 +80,7 @@ def test_a_healthy_cluster_has_no_finding(cluster):
     assert len(status(cluster[1])[2]["members"]) == 3
     screen = ctl(cluster, "status", *CALM)
     assert screen.stdout.startswith("The cluster is fine.\n")
-    for word in ("MEMBER", "leader", "follower", "m0", "m1", "m2", "3.7.1"):
+    for word in ("MEMBER", "leader", "follower", "m0", "m1", "m2", "3.7.5"):
         assert word in screen.stdout, screen.stdout
     screen = ctl(cluster, "doctor", "--sample=0s", *CALM)
     counts = re.match(r"0 errors, 0 warnings, (\d+) OK(?:, ([1-9]\d*) unknown)?\n", screen.stdout)
