@@ -1,6 +1,7 @@
 # ./dev test conformance: etcd's own black-box tests, first against the reference etcd (kept in the cache), then ours.
 # ./dev test conformance --proxy: the same tests, with a grpc-proxy before each member.
 # ./dev test conformance kubernetes: the storage tests of Kubernetes' API server.
+# ./dev bench apiserver: its storage benchmarks.
 
 # shellcheck source=go.sh
 . "$root/tools/dev/go.sh"
@@ -16,7 +17,7 @@ conformance_dir() {
 conformance_suite() {
   local dir=$1 tags=$2
   once "$dir/common.test" "etcd's tests" \
-    go test -C "$root/e2e/conformance" -c -trimpath -tags "$tags" -o "$dir/common.test.new" go.etcd.io/etcd/tests/v3/common
+    go test -C "$root/e2e/conformance" -c -trimpath -vet=off -tags "$tags" -o "$dir/common.test.new" go.etcd.io/etcd/tests/v3/common
 }
 
 # conformance_bin REFERENCE SERVER CTL: the programs to judge under etcd's names: ours (a copy: a build meanwhile changes
@@ -37,22 +38,48 @@ conformance_bin() {
   echo "$bin"
 }
 
-# The storage tests of Kubernetes' API server, built once: its module with one file replaced, the one that starts the
-# server (testdata/test_server.go).
-kubernetes_storage_suite() {
-  local dir=$1 module
-  [ ! -x "$dir/storage.test" ] || return 0
-  module=$(cd "$root/e2e/kube/modules/kubernetes" && go mod download -json "k8s.io/apiserver@v${kubernetes_version/#1./0.}" |
-    sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
-  [ -d "$module" ] || fail "Kubernetes' module k8s.io/apiserver cannot be had"
-  rm -rf "$dir/source"
-  mkdir -p "$dir"
-  cp -r --no-preserve=mode "$module" "$dir/source"
-  cp "$root/e2e/conformance/testdata/test_server.go" "$dir/source/pkg/storage/etcd3/testserver/"
-  (cd "$dir/source" && quietly "Kubernetes' storage tests (Go modules, once)" "$log_dir/go-kubernetes-storage.log" \
-    go test -c -trimpath -o "$dir/.storage.test.new" ./pkg/storage/etcd3) ||
-    fail "Kubernetes' storage tests could not be built from Go modules" "the reason is above"
-  mv "$dir/.storage.test.new" "$dir/storage.test"
+# Matching the test cluster's version lets both builds share compiled packages.
+apiserver_version=0.37.3
+
+apiserver_dir() {
+  local hash
+  hash=$({ echo "$apiserver_version"
+    declare -f copy_apiserver
+    cd "$root/e2e/conformance" && cat testdata/test_server.go && go env GOVERSION; } | sha256sum | cut -c 1-12)
+  echo "$cache_dir/kubernetes-storage-$hash"
+}
+
+# copy_apiserver OUT: copies k8s.io/apiserver, replaces the file that starts etcd, and makes the benchmarks' size a variable.
+copy_apiserver() {
+  local module storage=$1/pkg/storage
+  module=$(cd / && go mod download -json "k8s.io/apiserver@v$apiserver_version" | jq -r '.Dir // error(.Error)') &&
+    cp -r --no-preserve=mode "$module" "$1" &&
+    cp "$root/e2e/conformance/testdata/test_server.go" "$storage/etcd3/testserver/" &&
+    sed -i 's|podPerNamespaceCount: 3_000|podPerNamespaceCount: testserver.Pods(b) / 50|' "$storage/etcd3/store_test.go" &&
+    sed -i 's|const pods = 150_000|pods := testserver.Pods(b)|; s|^import ($|&"k8s.io/apiserver/pkg/storage/etcd3/testserver"|' \
+      "$storage/cacher/cacher_init_bench_test.go"
+}
+
+# apiserver_suite DIR PACKAGE...: builds the tests of pkg/storage/PACKAGE once, as DIR/PACKAGE.test.
+apiserver_suite() {
+  local dir=$1 package
+  once "$dir/source" "k8s.io/apiserver" copy_apiserver "$dir/source.new"
+  for package in "${@:2}"; do
+    once "$dir/$package.test" "Kubernetes' $package tests" \
+      go test -C "$dir/source" -c -trimpath -vet=off -o "$dir/$package.test.new" "./pkg/storage/$package"
+  done
+}
+
+bench_apiserver() {
+  local dir bench=(python3 -B "$root/e2e/conformance/apiserver_bench.py" "$@")
+  case " $* " in *" -h "* | *" --help "*) exec "${bench[@]}" ;; esac
+  build_programs fairlead
+  go_programs etcd
+  dir=$(apiserver_dir)
+  apiserver_suite "$dir" etcd3 cacher
+  say "The storage benchmarks of k8s.io/apiserver $apiserver_version"
+  FAIRLEAD_BIN=$bin_dir ETCD_BIN=$(etcd_bin_dir) APISERVER_SUITE=$dir \
+    REFERENCE_VERSIONS="k8s.io/apiserver $apiserver_version, etcd $etcd_version" "${bench[@]}"
 }
 
 # test_kubernetes_storage [--server ours|etcd] [--run REGEX]
@@ -72,16 +99,12 @@ test_kubernetes_storage() {
       *) fail "test conformance kubernetes knows --server ours|etcd and --run REGEX, not '$1'" ;;
     esac
   done
-  say "Conformance: the storage tests of Kubernetes' API server $kubernetes_version on $(basename "$server")"
+  say "Conformance: the storage tests of k8s.io/apiserver $apiserver_version on $(basename "$server")"
   need_go
-  dir=$cache_dir/kubernetes-storage-$({
-    echo "$kubernetes_version"
-    go env GOVERSION
-    cat "$root/e2e/conformance/testdata/test_server.go"
-  } | sha256sum | cut -c 1-12)
-  locked "$dir" kubernetes_storage_suite "$dir"
+  dir=$(apiserver_dir)
+  apiserver_suite "$dir" etcd3
   (cd "$dir/source/pkg/storage/etcd3" && FAIRLEAD_STORE=$server quietly "storage tests" "$log" \
-    nice "$dir/storage.test" -test.v -test.run "$run" -test.timeout 20m) || true
+    nice "$dir/etcd3.test" -test.v -test.run "$run" -test.timeout 20m) || true
   grep -E '^--- FAIL|^panic:' "$log" | sed 's/^/   /' || true
   grep -q '^--- ' "$log" || echo "panic: no test has run" >>"$log"
   # A panic ends the program, and with it tests that say nothing.
@@ -120,7 +143,7 @@ run_conformance() {
   [[ $ctl =~ ^(ours|original)$ ]] || fail "--ctl is ours or original, not '$ctl'"
   [ "$server$ctl" != etcdoriginal ] || fail "--server etcd --ctl original is the reference itself" "--fresh repeats that"
   [ "$ctl" = original ] || build_programs fairleadctl
-  say "Conformance: etcd's tests/common $etcd_version${proxy:+ through grpc-proxy}, reference first; then the server: $server, the tools: $ctl"
+  say "Conformance: etcd's tests/common${proxy:+ through grpc-proxy}, etcd $etcd_version first; then the server: $server, the tools: $ctl"
   go_programs etcd
   name=$([ $server = ours ] && echo fairlead || echo etcd)$([ $ctl = original ] || echo +fairleadctl) log=$log_dir/conformance$proxy-$name.log
   dir=$(conformance_dir)$proxy

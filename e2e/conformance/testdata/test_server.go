@@ -4,11 +4,13 @@ package testserver
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,6 +26,15 @@ const (
 	startMax = 60 * time.Second
 	stopMax  = 10 * time.Second
 )
+
+// Pods returns the size of the benchmarks' data set.
+func Pods(b *testing.B) int {
+	pods, err := strconv.Atoi(os.Getenv("FAIRLEAD_PODS"))
+	if err != nil {
+		b.Fatalf("FAIRLEAD_PODS: %v", err)
+	}
+	return pods
+}
 
 // NewTestConfig is what a test may change before it starts its server.
 func NewTestConfig(t testing.TB) *embed.Config {
@@ -47,6 +58,7 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	server := exec.Command(os.Getenv("FAIRLEAD_STORE"), "--name", config.Name, "--data-dir", config.Dir,
 		"--listen-client-urls", endpoint, "--advertise-client-urls", endpoint,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", config.InitialCluster,
+		"--quota-backend-bytes", strconv.FormatInt(config.QuotaBackendBytes, 10),
 		"--watch-progress-notify-interval", config.WatchProgressNotifyInterval.String(), "--log-level", "warn")
 	server.Stdout, server.Stderr = &said, &said
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -57,10 +69,18 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	go func() { ended <- server.Wait() }()
 	t.Cleanup(func() { stop(t, server, ended, &said) })
 
+	// gRPC would wait a second after a refused connection.
+	for begin := time.Now(); len(ended) == 0 && time.Since(begin) < startMax; time.Sleep(5 * time.Millisecond) {
+		if connection, err := net.Dial("tcp", config.ListenClientUrls[0].Host); err == nil {
+			connection.Close()
+			break
+		}
+	}
 	client, err := kubernetes.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: startMax})
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { client.Close() }) // Open streams would delay etcd's shutdown.
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
 	for {
@@ -76,8 +96,9 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 		time.Sleep(10 * time.Millisecond)
 	}
 	// The tests look at what was called.
-	client.KV = storagetesting.NewKVRecorder(client.KV)
-	client.Kubernetes = storagetesting.NewKubernetesRecorder(client.Kubernetes)
+	recorder := storagetesting.NewKubernetesRecorder(client.Kubernetes)
+	client.KV = storagetesting.NewKVRecorder(client.KV, recorder)
+	client.Kubernetes = recorder
 	return client
 }
 
@@ -85,8 +106,13 @@ func stop(t testing.TB, server *exec.Cmd, ended <-chan error, said *strings.Buil
 	_ = server.Process.Signal(syscall.SIGTERM)
 	select {
 	case err := <-ended:
-		if err != nil {
+		state := server.ProcessState
+		// etcd raises the signal again after a graceful shutdown.
+		if err != nil && state.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
 			t.Errorf("the server ended with %v:\n%s", err, said)
+		}
+		if _, ok := t.(*testing.B); ok {
+			fmt.Printf("store CPU: %d ns\n", state.UserTime()+state.SystemTime())
 		}
 	case <-time.After(stopMax):
 		_ = server.Process.Kill()
