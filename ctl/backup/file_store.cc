@@ -12,6 +12,7 @@
 #include <random>
 #include <set>
 
+#include "base/os/write_back.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
@@ -21,7 +22,6 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view kPartSuffix = ".part";
 constexpr size_t kReadBytes = 1 << 20;
-constexpr off_t kWriteBackBytes = 1 << 20;
 
 std::string path_of(const std::string& name) { return "/" + name; }
 
@@ -78,32 +78,6 @@ Status make_folders(const fs::path& dir) {
   return {};
 }
 
-// Sends a growing file to the disk in steps. One fsync of all its pages would delay the log of a member on that disk.
-class WriteBack {
- public:
-  // An empty file has nothing to lose: an error here means that the file system or a sandbox lacks the call.
-  explicit WriteBack(int empty_fd) : fd_(empty_fd), supported_(sync_file_range(fd_, 0, 0, kFlags) == 0) {}
-
-  void appended(off_t bytes) {
-    const bool step_is_full = size_ % kWriteBackBytes + bytes >= kWriteBackBytes;
-    size_ += bytes;
-    if (!supported_ || !step_is_full) return;
-    // Only complete steps are flushed, because the last page is still being filled.
-    if (sync_file_range(fd_, 0, size_ - size_ % kWriteBackBytes, kFlags) != 0) error_ = errno;
-  }
-  // The kernel reports a failed write once: a later fsync succeeds.
-  int error() const { return error_; }
-
- private:
-  // Waits for the previous step and starts this one.
-  static constexpr unsigned kFlags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE;
-
-  int fd_;
-  bool supported_;
-  off_t size_ = 0;
-  int error_ = 0;
-};
-
 // Writes a temporary file and gives it its final name once it is complete and durable.
 class FileSink : public Sink {
  public:
@@ -144,7 +118,7 @@ class FileSink : public Sink {
 
   std::string path_, part_;
   int fd_;
-  WriteBack write_back_{fd_};
+  os::WriteBack write_back_{fd_};
 };
 
 // Lists regular files recursively. A missing directory counts as empty.

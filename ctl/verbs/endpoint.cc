@@ -4,11 +4,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
 
 #include "base/join.h"
+#include "base/os/write_back.h"
 #include "base/time.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/cli/go_format.h"
@@ -234,10 +236,17 @@ void snapshot_save(Context& c) {
   std::string version;
   backup::NullSink discard;
   backup::SnapshotVerifier checksum(discard);
+  setvbuf(file, nullptr, _IONBF, 0);  // WriteBack counts bytes that the kernel has received
+  os::WriteBack write_back(fd);
   while (reader->Read(&piece)) {
     if (!piece.version().empty()) version = piece.version();
     if (fwrite(piece.blob().data(), 1, piece.blob().size(), file) != piece.blob().size())
       give_up(part, "write " + part + ": " + errno_text());
+    write_back.appended(static_cast<off_t>(piece.blob().size()));
+    if (write_back.error() != 0) {
+      errno = write_back.error();
+      give_up(part, "write " + part + ": " + errno_text());
+    }
     CHECK(checksum.write(piece.blob()).is_ok());
     progress.show(checksum.bytes(), checksum.bytes() + piece.remaining_bytes());
   }

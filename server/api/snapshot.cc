@@ -88,8 +88,8 @@ class SnapshotCall final : public net::CallHandler {
     if (!job_ || working_ || ended_ || call_->done() || call_->queued_bytes() > kQueueBytesMax) return;
     working_ = true;
     bool preparing = !job_->prepared;
-    service_.world().workers->run([job = job_] { job->run(); },
-                                  lifetime_.guard([this, preparing] { on_work_done(preparing); }));
+    service_.world().workers->run_background([job = job_] { job->run(); },
+                                             lifetime_.guard([this, preparing] { on_work_done(preparing); }));
   }
   void on_work_done(bool preparing) {
     working_ = false;

@@ -20,7 +20,7 @@
 
 namespace fairlead::import {
 
-constexpr size_t kSnapshotCountBytes = 32 << 20;   // of records, gone over in one call of prepare()
+constexpr size_t kSnapshotCountBytes = 1 << 20;    // of records, gone over in one call of prepare()
 constexpr size_t kSnapshotPieceBytes = 256 << 10;  // about; one value may be larger
 
 class PublicSnapshot {

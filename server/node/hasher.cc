@@ -74,14 +74,14 @@ void Hasher::run(std::shared_ptr<Job> job) {
 
 void Hasher::step(std::shared_ptr<Job> job) {
   auto status = std::make_shared<Status>();
-  replica_.run_on_worker([job, status] { *status = job->work->step(kStepBytes); },
-                         [this, job, status, began = replica_.now_precise()] {
-                           replica_.stats.hash_check_time += replica_.now_precise() - began;
-                           if (!status->is_ok()) return finish(*job, *status);
-                           if (!job->work->done()) return step(job);
-                           job->reply.kv = job->work->result();
-                           finish(*job, Status());
-                         });
+  replica_.world.workers->run_background([job, status] { *status = job->work->step(kStepBytes); },
+                                         replica_.guard([this, job, status, began = replica_.now_precise()] {
+                                           replica_.stats.hash_check_time += replica_.now_precise() - began;
+                                           if (!status->is_ok()) return finish(*job, *status);
+                                           if (!job->work->done()) return step(job);
+                                           job->reply.kv = job->work->result();
+                                           finish(*job, Status());
+                                         }));
 }
 
 void Hasher::finish(Job& job, const Status& status) {

@@ -62,7 +62,7 @@ void Store::read_file(const SnapshotInfo& snapshot, size_t index, uint64_t offse
   const bool segment = index < m.segments.size();
   const uint64_t number = segment ? m.segments[index].number : m.dead_files[index - m.segments.size()].number;
   auto result = std::make_shared<Result<Bytes>>(internal_error("the disk read did not run"));
-  core_->world_.workers->run(
+  core_->world_.workers->run_background(
       [core = core_, path = file_path(core_->dir_, segment, number), pin = snapshot.pin, offset, bytes, result] {
         auto read = [&]() -> Result<Bytes> {
           ASSIGN_OR_RETURN(auto file, core->world_.disk->open(path, io::OpenMode::kRead));
@@ -177,21 +177,21 @@ void Receiver::write(size_t index, Bytes piece, std::function<void(Status)> done
     };
     job->status = write();
   };
-  core_->store->world_.workers->run(std::move(work),
-                                    [core = core_, job, index, last, size = piece.size(), done = std::move(done)] {
-                                      if (core->store->closed_) return;
-                                      Core::File& target = core->files[index];
-                                      core->writing = false;
-                                      target.file = last ? nullptr : job->file;
-                                      job->file = nullptr;
-                                      if (job->status.is_ok()) {
-                                        target.received += size;
-                                        target.done = last;
-                                      } else {
-                                        core->start_over(target);
-                                      }
-                                      done(job->status);
-                                    });
+  core_->store->world_.workers->run_background(
+      std::move(work), [core = core_, job, index, last, size = piece.size(), done = std::move(done)] {
+        if (core->store->closed_) return;
+        Core::File& target = core->files[index];
+        core->writing = false;
+        target.file = last ? nullptr : job->file;
+        job->file = nullptr;
+        if (job->status.is_ok()) {
+          target.received += size;
+          target.done = last;
+        } else {
+          core->start_over(target);
+        }
+        done(job->status);
+      });
 }
 
 SharedManifest Receiver::Core::renumbered() const {

@@ -11,8 +11,10 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstring>
+#include <optional>
 
 #include "base/check.h"
+#include "base/os/write_back.h"
 #include "server/io/real/disk_writers.h"
 
 namespace fairlead::io {
@@ -69,6 +71,8 @@ class RealFile final : public File {
   RealFile(std::string path, Descriptor fd, Descriptor direct, LogWriter* writer, bool syncs)
       : path_(std::move(path)), fd_(std::move(fd)), direct_(std::move(direct)), writer_(writer), syncs_(syncs) {}
 
+  void enable_write_back() { write_back_.emplace(fd_.get()); }  // requires an empty file
+
   Result<size_t> read_at(uint64_t offset, std::span<char> into) const override {
     if (!direct_) return pread_all(fd_.get(), path_, offset, into.data(), into.size());
     return read_direct(offset, into);
@@ -77,17 +81,20 @@ class RealFile final : public File {
   Status write_at(uint64_t offset, std::string_view data) override {
     size_t done = 0;
     while (done < data.size()) {
-      const std::string_view rest = data.substr(done);
+      const std::string_view rest = data.substr(done, os::kWriteBackBytes);
       const int fd = direct_ && is_aligned(offset + done, rest) ? direct_.get() : fd_.get();
       ssize_t n = pwrite(fd, rest.data(), rest.size(), static_cast<off_t>(offset + done));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return io_error("cannot write " + at(path_, offset + done), n < 0 ? errno : EIO);
       done += static_cast<size_t>(n);
+      if (write_back_) write_back_->appended(n);
+      RETURN_IF_ERROR(write_back_status());
     }
     return Status::ok();
   }
 
   Status sync() override {
+    RETURN_IF_ERROR(write_back_status());
     return !syncs_ || fdatasync(fd_.get()) == 0 ? Status::ok() : io_error("cannot sync " + path_, errno);
   }
 
@@ -121,6 +128,11 @@ class RealFile final : public File {
   }
 
  private:
+  Status write_back_status() const {
+    return write_back_ && write_back_->error() != 0 ? io_error("cannot write " + path_, write_back_->error())
+                                                    : Status();
+  }
+
   Result<size_t> read_direct(uint64_t offset, std::span<char> into) const {
     AlignedBuffer bounce(std::min(into.size() + 2 * kDiskBlockBytes, kBounceBytes));
     size_t done = 0;
@@ -142,6 +154,7 @@ class RealFile final : public File {
   Descriptor direct_;
   LogWriter* writer_;
   const bool syncs_;
+  std::optional<os::WriteBack> write_back_;
 };
 
 int open_flags(OpenMode mode) {
@@ -200,7 +213,9 @@ Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode m
     if (!direct && errno != EINVAL) return open_error(path, errno);
   }
   LogWriter* writer = mode == OpenMode::kLog ? writer_.get() : nullptr;
-  return std::unique_ptr<File>(new RealFile(path, std::move(fd), std::move(direct), writer, syncs_));
+  auto file = std::make_unique<RealFile>(path, std::move(fd), std::move(direct), writer, syncs_);
+  if (mode == OpenMode::kCreate && syncs_) file->enable_write_back();
+  return std::unique_ptr<File>(std::move(file));
 }
 
 Status RealDisk::make_dirs(const std::string& path) {

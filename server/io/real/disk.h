@@ -3,6 +3,7 @@
 // Log writes go by io_uring where the kernel allows it (container runtimes' seccomp profiles often do not), else by one
 // thread with pwritev2(RWF_DSYNC), else by pwrite and fdatasync. Which one is probed once, at create(). A log file is
 // opened O_DIRECT where the file system can, else buffered; both are durable at completion.
+// Files opened with OpenMode::kCreate are written back as they grow, so that their sync does not stall log writes.
 // Without syncs (--unsafe-no-fsync) everything is left to the kernel's cache: a process may end, a machine may not.
 // A failed write is reported once and never tried again: after a failed sync the kernel may have dropped the pages.
 #pragma once

@@ -114,6 +114,20 @@ TEST_P(RealDiskTest, TheDiskMayGoWhileWritesAreUnderWay) {
   for (int i = 0; i < 5; ++i) loop_.run_turn(kMillisecond);
 }
 
+TEST_P(RealDiskTest, ADurableWriteTakesOneIteration) {
+  auto file = disk_->open(path("log"), OpenMode::kLog);
+  ASSERT_TRUE(file.is_ok());
+  constexpr uint64_t kWrites = 40;
+  auto buffer = std::make_shared<AlignedBuffer>(kWrites * kDiskBlockBytes);
+  ASSERT_TRUE((*file)->write_at(0, {buffer->data(), buffer->size()}).is_ok());
+  uint64_t completed = 0;
+  for (uint64_t i = 0; i < kWrites; ++i) {
+    (*file)->write_durable(i * kDiskBlockBytes, buffer, kDiskBlockBytes, [&](Status) { ++completed; });
+    while (completed == i) loop_.run_turn(60 * kSecond);
+  }
+  EXPECT_LT(loop_.turn_stats().turns, kWrites * 3 / 2);
+}
+
 TEST_P(RealDiskTest, FilesAndNames) {
   ASSERT_TRUE(disk_->make_dirs(path("a/b/c")).is_ok());
   ASSERT_TRUE(disk_->make_dirs(path("a/b/c")).is_ok());

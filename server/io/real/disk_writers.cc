@@ -4,7 +4,6 @@
 #include <liburing.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -129,11 +128,10 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
     if (error != 0) return io_error("io_uring", -error);
     writer->ring_made_ = true;
     RETURN_IF_ERROR(writer->probe());
-    writer->event_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (writer->event_fd_ < 0) return io_error("eventfd", errno);
-    error = io_uring_register_eventfd(&writer->ring_, writer->event_fd_);
-    if (error != 0) return io_error("cannot register an eventfd with io_uring", -error);
-    writer->handle_ = loop->poll_add(writer->event_fd_, EPOLLIN, writer.get());
+    writer->handle_ = loop->poll_add(writer->ring_.ring_fd, EPOLLIN, writer.get());
+    // A completion usually interrupts epoll_wait (EINTR) before the ring becomes readable. This hook precedes the
+    // node's, and handles the completion in that same iteration without a system call.
+    writer->hook_ = loop->add_turn_hook([self = writer.get()] { self->on_poll(0); });
     writer->polled_ = true;
     return std::unique_ptr<LogWriter>(std::move(writer));
   }
@@ -147,8 +145,10 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
       io_uring_cqe_seen(&ring_, cqe);
       --at_kernel_;
     }
-    if (polled_) loop_->poll_remove(handle_);
-    if (event_fd_ >= 0) close(event_fd_);
+    if (polled_) {
+      loop_->poll_remove(handle_);
+      loop_->remove_turn_hook(hook_);
+    }
     if (ring_made_) io_uring_queue_exit(&ring_);
   }
 
@@ -203,8 +203,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
   }
 
   void on_poll(uint32_t) override {
-    uint64_t count;
-    [[maybe_unused]] ssize_t n = ::read(event_fd_, &count, sizeof count);
+    if (io_uring_cq_ready(&ring_) == 0) return;
     io_uring_cqe* cqe = nullptr;
     while (io_uring_peek_cqe(&ring_, &cqe) == 0) {
       auto* write = static_cast<LogWrite*>(io_uring_cqe_get_data(cqe));
@@ -251,7 +250,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
   RealLoop* loop_;
   io_uring ring_{};
   bool ring_made_ = false;
-  int event_fd_ = -1;
+  uint64_t hook_ = 0;
   uint64_t handle_ = 0;
   bool polled_ = false;
   std::deque<std::unique_ptr<LogWrite>> writes_;  // in order of submission; the first submitted_ are with the kernel

@@ -11,27 +11,28 @@
 #include <cstring>
 #include <filesystem>
 
+#include "base/os/write_back.h"
 #include "server/io/real/disk.h"
+#include "server/io/real/workers.h"
 
 namespace fairlead::io {
 namespace {
 
-bool forbid_new_writes() {
+bool forbid(uint32_t call, uint32_t error = EPERM) {
   sock_filter program[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_pwritev2, 2, 0),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 1, 0),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 1, 0),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error),
   };
   sock_fprog filter{static_cast<unsigned short>(std::size(program)), program};
   return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
 }
 
-enum : int { kGood = 0, kNoFilter = 10, kNoDisk, kWrongMode, kNoFile, kWriteFailed, kOtherContents };
+enum : int { kGood = 0, kNoFilter = 10, kNoDisk, kWrongMode, kNoFile, kWriteFailed, kOtherContents, kErrorLost };
 
 int write_and_read(const std::string& path) {
-  if (!forbid_new_writes()) return kNoFilter;
+  if (!forbid(SYS_pwritev2) || !forbid(SYS_io_uring_setup)) return kNoFilter;
   RealLoop loop;
   auto disk = RealDisk::create(&loop, LogIo::kAuto);
   if (!disk.is_ok()) return kNoDisk;
@@ -52,18 +53,48 @@ int write_and_read(const std::string& path) {
   return got.is_ok() && back == std::string(kDiskBlockBytes, 'x') ? kGood : kOtherContents;
 }
 
-TEST(Seccomp, TheLogFallsBackToAllowedSystemCalls) {
+void expect_good_in_child(int (*test)(const std::string& path)) {
   std::string path =
       (std::filesystem::read_symlink("/proc/self/exe").parent_path() / ("seccomp-" + std::to_string(getpid())))
           .string();
   pid_t child = fork();
-  if (child == 0) _exit(write_and_read(path));
+  if (child == 0) _exit(test(path));
   int status = 0;
   ASSERT_EQ(waitpid(child, &status, 0), child);
   std::filesystem::remove(path);
   ASSERT_TRUE(WIFEXITED(status));
   if (WEXITSTATUS(status) == kNoFilter) GTEST_SKIP() << "no system call filters here";
   EXPECT_EQ(WEXITSTATUS(status), kGood);
+}
+
+TEST(Seccomp, TheLogFallsBackToAllowedSystemCalls) { expect_good_in_child(write_and_read); }
+
+TEST(Seccomp, BackgroundWritesNeedNeitherPrioritiesNorWriteback) {
+  expect_good_in_child([](const std::string& path) -> int {
+    if (!forbid(SYS_sync_file_range) || !forbid(SYS_setpriority) || !forbid(SYS_sched_setscheduler)) return kNoFilter;
+    RealLoop loop;
+    const auto disk = *RealDisk::create(&loop, LogIo::kPwrite);
+    const auto file = *disk->open(path, OpenMode::kCreate);
+    const std::string data(2 * os::kWriteBackBytes + 1, 'x');
+    bool written = false;
+    RealWorkers workers(&loop);
+    workers.run_background([&] { written = file->write_at(0, data).is_ok() && file->sync().is_ok(); },
+                           [&] { loop.stop(); });
+    loop.run();
+    return written && *file->size() == data.size() ? kGood : kWriteFailed;
+  });
+}
+
+// The kernel reports a writeback error only once, so the fdatasync after it would succeed.
+TEST(Seccomp, AWritebackErrorFailsTheWriteAndTheSync) {
+  expect_good_in_child([](const std::string& path) -> int {
+    RealLoop loop;
+    const auto disk = *RealDisk::create(&loop, LogIo::kPwrite);
+    const auto file = *disk->open(path, OpenMode::kCreate);
+    if (!forbid(SYS_sync_file_range, EIO)) return kNoFilter;
+    if (!file->write_at(0, std::string(os::kWriteBackBytes - 1, 'x')).is_ok()) return kWriteFailed;
+    return file->write_at(os::kWriteBackBytes - 1, "x").is_ok() || file->sync().is_ok() ? kErrorLost : kGood;
+  });
 }
 
 }  // namespace
