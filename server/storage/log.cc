@@ -1,6 +1,7 @@
 #include "server/storage/log.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <utility>
 
@@ -14,13 +15,13 @@ namespace fairlead::storage {
 // --- Log: the face ------------------------------------------------------------------------------------------------
 
 Result<RecoveredLog> Log::recover(io::World& world, const std::string& dir, uint64_t log_id, bool may_create,
-                                  const LogOptions& options) {
+                                  const LogOptions& options, Index applied) {
   if (may_create) RETURN_IF_ERROR(world.disk->make_dirs(dir));
   if (!world.disk->exists(dir))
     return data_loss(dir +
                      ": the WAL is missing; check --wal-dir, restore the complete directory, or remove the member and "
                      "add it again with an empty data directory");
-  ASSIGN_OR_RETURN(LogScan scan, scan_log(world, dir, log_id));
+  ASSIGN_OR_RETURN(LogScan scan, scan_log(world, dir, log_id, applied, options.recovered_bytes_max));
   if (!scan.found_files && !may_create)
     return data_loss(dir +
                      ": no WAL segment found; restore the complete directory, or remove the member and add it again "
@@ -88,8 +89,10 @@ constexpr size_t kFillBytes = 1 << 20;                      // one write of zero
 constexpr uint64_t kLeastBytes = 16 * io::kDiskBlockBytes;  // of a segment, where there is no room for more
 constexpr uint64_t kGrowth = 4;                             // from one size to the next
 constexpr uint64_t kShareOfFree = 16;                       // of the free room, one in so many for a segment
-constexpr io::Nanos kFullSoon = 10 * io::kSecond;
-constexpr io::Nanos kShrinkInterval = 15 * io::kSecond;
+constexpr io::Nanos kFullSoon = 3 * io::kSecond;
+constexpr io::Nanos kShrinkInterval = 5 * io::kSecond;
+constexpr size_t kReusedBufferBytesMax = 2 << 20;
+constexpr size_t kReadBatchesMax = 256;  // per worker job; each batch takes at least a block, however small it is
 
 // Makes the segment larger: blocks reserved, then written with zeroes. A write into blocks that were reserved only
 // costs the file system a change of its own records at each sync, about as much as the sync itself.
@@ -161,32 +164,6 @@ Result<std::shared_ptr<LogSegment>> make_segment(io::Disk& disk, const Order& or
 
 uint64_t whole_blocks(uint64_t bytes) {
   return (bytes + io::kDiskBlockBytes - 1) / io::kDiskBlockBytes * io::kDiskBlockBytes;
-}
-
-// Entries [from, to) out of batches that are durable. Blocking.
-Result<Log::Entries> read_entries(const std::vector<BatchRef>& refs, uint64_t log_id, Index from, Index to,
-                                  size_t bytes_max) {
-  Log::Entries out;
-  size_t bytes = 0;
-  for (const BatchRef& ref : refs) {
-    const LogSegment& s = *ref.segment;
-    char raw[kLogHeaderBytes];
-    ASSIGN_OR_RETURN(size_t got, s.reader->read_at(ref.offset, raw));
-    auto header = decode_batch_header({raw, got}, log_id, s.number, ref.offset);
-    const std::string where = s.path + ": the batch at offset " + std::to_string(ref.offset);
-    if (!header || header->body_length != ref.body_length) return data_loss(where + " is damaged");
-    auto body = read_batch_body(*s.reader, s.path, ref.offset, header->body_length, header->body_crc);
-    if (!body.is_ok()) return data_loss(std::string(body.status().message()));
-    auto entries = decode_log_body(*header, *body);
-    if (!entries) return data_loss(where + " cannot be parsed");
-    for (raft::Entry& e : *entries) {
-      if (e.index < from || e.index > ref.last) continue;
-      bytes += e.size_bytes();
-      if (e.index >= to || (!out.empty() && bytes > bytes_max)) return out;
-      out.push_back(std::move(e));
-    }
-  }
-  return out;
 }
 
 }  // namespace
@@ -392,6 +369,14 @@ bool Log::Core::take_segment_for(uint64_t bytes) {
   return true;
 }
 
+// Only one batch is in flight, so all batches can share a buffer.
+std::shared_ptr<io::AlignedBuffer> Log::Core::buffer_for(size_t bytes) {
+  if (bytes > kReusedBufferBytesMax) return std::make_shared<io::AlignedBuffer>(bytes);
+  if (!batches_.buffer || batches_.buffer->size() < bytes)
+    batches_.buffer = std::make_shared<io::AlignedBuffer>(std::bit_ceil(bytes));
+  return batches_.buffer;
+}
+
 // Encodes and submits one batch: `entries` entries from unwritten_ on, and in its header the newest term, vote and
 // start.
 void Log::Core::write_batch(uint16_t flags, uint32_t entries, uint64_t body_bytes) {
@@ -422,12 +407,13 @@ void Log::Core::write_batch(uint16_t flags, uint32_t entries, uint64_t body_byte
   take_over_refs(h);
   h.last_index = refs_.empty() ? start_ - 1 : refs_.back().last;
 
-  auto buffer = std::make_shared<io::AlignedBuffer>(h.size());
+  std::shared_ptr<io::AlignedBuffer> buffer = buffer_for(h.size());
   char* const body = buffer->data() + kLogHeaderBytes;
   char* p = body;
   const size_t first = entries > 0 ? unwritten_ - recent_.front().index : 0;
   for (size_t i = 0; i < entries; ++i) p = store_log_entry(p, recent_[first + i]);
   CHECK(p == body + body_bytes, "encoded batch has an unexpected size");
+  std::fill(p, buffer->data() + h.size(), '\0');
   h.body_crc = crc32c({body, body_bytes});
   encode_batch_header(buffer->data(), h);
 
@@ -493,6 +479,7 @@ void Log::Core::written(Status status) {
   stats_.bytes += f.bytes;
   stats_.entries += f.entries;
   stats_.marks += f.mark;
+  if (f.mark) batches_.buffer.reset();  // the log is idle
   if (f.link) {
     current_open_ = end_segment_ = false;
     after_link_ = true;
@@ -717,20 +704,22 @@ void Log::Core::release_files() {
   segments_.pop_front();
   const bool fits =
       segment->size_bytes >= sizing_.wanted_bytes || (sizing_.short_of_room && segment->size_bytes >= kLeastBytes);
-  const bool keep = fits && spares_.size() < options_.spares_max;
+  const bool full_size = segment->size_bytes == options_.segment_bytes;
+  const bool keep = fits && spares_.size() < std::max(options_.spares_max, full_size ? options_.full_spares_max : 0);
   struct Job {
     bool kept = false;
     Status status;
   };
   auto job = std::make_shared<Job>();
   auto work = [segment, job, keep, disk = world_.disk, dir = dir_] {
+    if (keep) segment->reader->drop_cache();  // otherwise each direct write would have to evict cached pages
     segment->writer.reset();
     segment->reader.reset();
     job->kept = keep && disk->rename(segment->path, dir + "/" + log_spare_name(segment->number)).is_ok();
     if (!job->kept) job->status = disk->remove(segment->path);
     if (job->status.is_ok()) job->status = disk->sync_dir(dir);
   };
-  world_.workers->run(std::move(work), [self = shared_from_this(), segment, job] {
+  world_.workers->run_background(std::move(work), [self = shared_from_this(), segment, job] {
     self->releasing_ = false;
     if (!job->status.is_ok()) return self->fail(job->status);
     if (job->kept) self->spares_.push_back({segment->number, segment->size_bytes});
@@ -856,7 +845,7 @@ void Log::Core::read_files(Index from, Index to, size_t bytes_max, std::function
   };
   auto job = std::make_shared<Job>();
   auto ref = std::partition_point(refs_.begin(), refs_.end(), [&](const BatchRef& r) { return r.last < from; });
-  for (size_t bytes = 0; ref != refs_.end() && ref->first < to; ++ref) {
+  for (size_t bytes = 0; ref != refs_.end() && ref->first < to && job->refs.size() < kReadBatchesMax; ++ref) {
     if (!job->refs.empty() && bytes + ref->body_length > bytes_max) break;
     bytes += ref->body_length;
     job->refs.push_back(*ref);

@@ -43,11 +43,14 @@ using raft::WriteSeq;  // chosen by the caller, rising; names one submission
 
 struct LogOptions {
   uint64_t first_segment_bytes = 1 << 20;  // first segment after a start; multiples of the block
-  uint64_t segment_bytes = 64 << 20;       // the largest: the others grow with the load
-  size_t batch_bytes_max = 8 << 20;        // entries gathered into one batch; a larger entry has its own
+  uint64_t segment_bytes = 16 << 20;       // the largest: the others grow with the load
+  size_t batch_bytes_max = 2'000'000;      // entries gathered into one batch; a larger entry has its own
   size_t cache_bytes_max = 32 << 20;       // recent entries kept in memory for slow followers
   io::Nanos idle_mark_after = 100 * io::kMillisecond;
   size_t spares_max = 2;  // released segments kept for reuse; more are removed
+  // A higher limit for segments of segment_bytes. Under load, each removed segment has to be replaced and zeroed.
+  size_t full_spares_max = 0;
+  uint64_t recovered_bytes_max = 512 << 20;  // recover() discards the applied entries of a larger log
 };
 
 // Upper bounds, in seconds, of etcd_disk_wal_fsync_duration_seconds; one more bucket counts the rest.
@@ -84,9 +87,9 @@ class Log {
  public:
   // Blocking; at start. Reads every segment of log `log_id` in `dir`, cuts a torn tail (one log line), syncs what it
   // read. kDataLoss names file, offset and what to do. `may_create`: an empty or absent directory is an empty log;
-  // otherwise it is refused.
+  // otherwise it is refused. Entries up to `applied` must be durable in the store.
   static Result<RecoveredLog> recover(io::World& world, const std::string& dir, uint64_t log_id, bool may_create,
-                                      const LogOptions& options);
+                                      const LogOptions& options, Index applied = {});
   ~Log();  // waits for nothing; outstanding callbacks are dropped
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
@@ -105,7 +108,7 @@ class Log {
   // Forget all entries: the log starts anew behind (index, term). For an installed snapshot. Reported by on_durable.
   void restart_at(Index index, Term term, std::optional<raft::HardState> hard_state, WriteSeq seq);
 
-  // Entries [from, to), as many as fit into bytes_max but at least one. `done` runs on the loop, never inside this
+  // Entries [from, to), within bytes_max but at least one. `done` runs on the loop, never inside this
   // call. kOutOfRange when `from` is below the start or was released meanwhile.
   using Entries = std::vector<raft::Entry>;
   void read(Index from, Index to, size_t bytes_max, std::function<void(Result<Entries>)> done);

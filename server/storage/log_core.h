@@ -78,6 +78,8 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
     uint64_t durable = 0;
     uint64_t declared_durable = 0;  // in the newest durable batch
     uint64_t last_data = 0;         // newest batch that is no mark
+
+    std::shared_ptr<io::AlignedBuffer> buffer;  // reused for encoding
   };
 
   void read_files(Index from, Index to, size_t bytes_max, std::function<void(Result<Entries>)> done);
@@ -87,6 +89,7 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
   bool anything_to_write() const;
   bool take_segment_for(uint64_t bytes);  // false: waits for a segment or for the link batch
   uint64_t next_body_bytes(uint32_t& entries) const;
+  std::shared_ptr<io::AlignedBuffer> buffer_for(size_t bytes);
   void write_batch(uint16_t flags, uint32_t entries, uint64_t body_bytes);
   WriteSeq take_finished();
   void take_over_refs(const BatchHeader& h);

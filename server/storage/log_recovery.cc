@@ -33,9 +33,10 @@ class Walk {
  public:
   Walk(io::World& world, std::string dir, uint64_t log_id) : world_(world), dir_(std::move(dir)), log_id_(log_id) {}
 
-  Result<LogScan> run() {
+  Result<LogScan> run(Index applied, uint64_t bytes_max) {
     RETURN_IF_ERROR(list());
     for (auto& [number, candidate] : candidates_) RETURN_IF_ERROR(read_headers(candidate));
+    if (entry_bytes_ > bytes_max) discard_through_ = applied;
     RETURN_IF_ERROR(walk());
     RETURN_IF_ERROR(judge_the_rest());
     RETURN_IF_ERROR(sync_what_was_read());
@@ -87,6 +88,8 @@ class Walk {
           return failed_precondition(s.path + ": format " + std::to_string(h->format) + " at offset " +
                                      std::to_string(at + i) + " is not supported by this release; run a newer one");
         c.headers.emplace(at + i, *h);
+        entry_bytes_ += h->body_length + h->entries * raft::Entry::kEntryOverheadBytes;
+        if (h->offset == 0 && (h->flags & kLogFresh)) fresh_.push_front(&c);
       }
     }
     return {};
@@ -116,12 +119,12 @@ class Walk {
   // A segment begun by a later start that follows the batch we stand at. The newest wins: that start read the disk
   // later.
   Result<Candidate*> fresh_successor() {
-    for (auto it = candidates_.rbegin(); it != candidates_.rend(); ++it) {
-      if (current_ != nullptr && it->first <= current_->segment->number) break;
-      const BatchHeader* h = header_at(it->second, 0);
-      if (h == nullptr || !(h->flags & kLogFresh) || !follows(*h)) continue;
-      ASSIGN_OR_RETURN(auto entries, good_batch(it->second, *h));
-      if (entries) return &it->second;
+    for (Candidate* c : fresh_) {
+      if (current_ != nullptr && c->segment->number <= current_->segment->number) break;
+      const BatchHeader& h = c->headers.at(0);
+      if (!follows(h)) continue;
+      ASSIGN_OR_RETURN(auto entries, good_batch(*c, h));
+      if (entries) return c;
     }
     return nullptr;
   }
@@ -206,7 +209,7 @@ class Walk {
     }
     truncate_refs(out_.batches, h.first_index, h.sequence);
     for (auto& e : entries)
-      if (e.index >= h.start) all.push_back(std::move(e));
+      if (e.index >= std::max(h.start, discard_through_)) all.push_back(std::move(e));
     ++current_->segment->live_batches;
     out_.batches.push_back(
         {h.first_index, h.first_index + (h.entries - 1), current_->segment, h.offset, h.body_length});
@@ -250,12 +253,27 @@ class Walk {
     return world_.disk->sync_dir(dir_);
   }
 
+  // Moves the start past the applied entries. The last of them was loaded for its term.
+  void discard_applied() {
+    auto& all = out_.entries;
+    if (last_said_ < discard_through_) {  // the store resets this log after a snapshot install, or else rejects it
+      out_.start = last_said_ + 1;
+      out_.term_before_start = Term{0};
+    } else if (!all.empty() && all.front().index == discard_through_) {
+      out_.start = discard_through_ + 1;
+      out_.term_before_start = all.front().term;
+      all.erase(all.begin());
+    }
+    release_refs(out_.batches, out_.start, out_.sequence + 1);  // the next batch makes the new start durable
+  }
+
   Status finish() {
     for (auto& [number, c] : candidates_)
       if (!c.in_chain) out_.unused.push_back(number);
     auto& all = out_.entries;
     all.erase(all.begin(), std::find_if(all.begin(), all.end(), [&](auto& e) { return e.index >= out_.start; }));
     release_refs(out_.batches, out_.start, out_.sequence);
+    if (discard_through_ >= out_.start) discard_applied();
     if (!all.empty() && all.front().index > out_.start)
       return data_loss(dir_ + ": entries " + std::to_string(out_.start.value) + " to " +
                        std::to_string(all.front().index.value - 1) + " are missing: the segments before " +
@@ -277,6 +295,10 @@ class Walk {
   uint64_t offset_ = 0;
   Index last_said_;  // by the newest good header
   LogScan out_;
+
+  std::deque<Candidate*> fresh_;  // segments whose first batch has kLogFresh, newest first
+  uint64_t entry_bytes_ = 0;      // the memory that all entries would need
+  Index discard_through_;
 };
 
 }  // namespace
@@ -296,8 +318,8 @@ void release_refs(std::deque<BatchRef>& refs, Index start, uint64_t sequence) {
   }
 }
 
-Result<LogScan> scan_log(io::World& world, const std::string& dir, uint64_t log_id) {
-  return Walk(world, dir, log_id).run();
+Result<LogScan> scan_log(io::World& world, const std::string& dir, uint64_t log_id, Index applied, uint64_t bytes_max) {
+  return Walk(world, dir, log_id).run(applied, bytes_max);
 }
 
 Result<Bytes> read_batch_body(const io::File& file, const std::string& path, uint64_t offset, uint64_t body_length,
@@ -311,6 +333,31 @@ Result<Bytes> read_batch_body(const io::File& file, const std::string& path, uin
   if (*got != body_length || crc32c({builder.data(), body_length}) != body_crc)
     return Status(Code::kOutOfRange, path + ": the batch at offset " + std::to_string(offset) + " is damaged");
   return std::move(builder).finish(body_length);
+}
+
+Result<std::vector<raft::Entry>> read_entries(const std::vector<BatchRef>& refs, uint64_t log_id, Index from, Index to,
+                                              size_t bytes_max) {
+  std::vector<raft::Entry> out;
+  size_t bytes = 0;
+  for (const BatchRef& ref : refs) {
+    const LogSegment& s = *ref.segment;
+    char raw[kLogHeaderBytes];
+    ASSIGN_OR_RETURN(size_t got, s.reader->read_at(ref.offset, raw));
+    auto header = decode_batch_header({raw, got}, log_id, s.number, ref.offset);
+    const std::string where = s.path + ": the batch at offset " + std::to_string(ref.offset);
+    if (!header || header->body_length != ref.body_length) return data_loss(where + " is damaged");
+    auto body = read_batch_body(*s.reader, s.path, ref.offset, header->body_length, header->body_crc);
+    if (!body.is_ok()) return data_loss(std::string(body.status().message()));
+    auto entries = decode_log_body(*header, *body);
+    if (!entries) return data_loss(where + " cannot be parsed");
+    for (raft::Entry& e : *entries) {
+      if (e.index < from || e.index > ref.last) continue;
+      bytes += e.size_bytes();
+      if (e.index >= to || (!out.empty() && bytes > bytes_max)) return out;
+      out.push_back(std::move(e));
+    }
+  }
+  return out;
 }
 
 }  // namespace fairlead::storage

@@ -59,7 +59,12 @@ void truncate_refs(std::deque<BatchRef>& refs, Index first, uint64_t sequence);
 // Drops refs of entries below `start` only.
 void release_refs(std::deque<BatchRef>& refs, Index start, uint64_t sequence);
 
-Result<LogScan> scan_log(io::World& world, const std::string& dir, uint64_t log_id);
+// If the entries need more than `bytes_max` of memory, the result starts after `applied`.
+Result<LogScan> scan_log(io::World& world, const std::string& dir, uint64_t log_id, Index applied, uint64_t bytes_max);
+
+// Reads the entries [from, to) from durable batches. Blocking.
+Result<std::vector<raft::Entry>> read_entries(const std::vector<BatchRef>& refs, uint64_t log_id, Index from, Index to,
+                                              size_t bytes_max);
 
 // The body of a batch, checked. kDataLoss names file and offset.
 Result<Bytes> read_batch_body(const io::File& file, const std::string& path, uint64_t offset, uint64_t body_length,
