@@ -7,6 +7,7 @@ namespace {
 
 constexpr uint64_t kLogWorthLeast = 8 << 20;
 constexpr uint64_t kLogHeavyGrowth = 4 << 20;
+constexpr uint64_t kSnapshotLogSegmentsMax = 256;       // each has open file descriptors
 constexpr io::Nanos kLogHeavyAfter = 30 * io::kSecond;  // since the last checkpoint
 constexpr io::Nanos kLogWaitsPause = io::kSecond;       // between checkpoints while the WAL is out of space
 
@@ -22,6 +23,13 @@ bool checkpoint_due(const Config& config, const Backlog& backlog) {
 
 uint64_t log_retention_bytes(const LogUsage& log) {
   return std::min(log.bytes_max, std::max(kLogWorthLeast, 2 * log.store_bytes));
+}
+
+// The duration of a transfer is proportional to the store's size. Recovery needs up to 6% of the log's size in memory.
+uint64_t snapshot_log_bytes_max(const Config& config, uint64_t store_bytes) {
+  return std::max<uint64_t>(
+      kSnapshotLogFactorMax * (config.checkpoint_log_bytes + config.log_keep_bytes),
+      std::min({2 * store_bytes, config.memory_bytes, kSnapshotLogSegmentsMax * config.log_segment_bytes}));
 }
 
 bool log_has_grown(const Config& config, uint64_t grown) {
@@ -44,7 +52,7 @@ Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of
   if (has_space) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
   first = std::max(first, std::min({readers.first_retained, slowest, needed}));
   // Without the entries after its snapshot, the member would need another snapshot.
-  if (has_space && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
+  if (!out_of_space && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
   return first;
 }
 

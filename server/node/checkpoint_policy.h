@@ -11,7 +11,7 @@ constexpr io::Nanos kIdleCheckpoint = 5 * io::kSecond;   // idle time before flu
 constexpr io::Nanos kFirstCheckpoint = 1 * io::kSecond;  // delay after startup if no checkpoint exists
 constexpr io::Nanos kCheckpointRetry = 1 * io::kSecond;  // delay after a failed checkpoint
 constexpr size_t kIdleCheckpointTailBytes = 1 << 20;  // an idle member flushes only if Backlog::tail_bytes reaches this
-constexpr size_t kSnapshotLogFactorMax = 4;  // multiplies the log size limit while a snapshot is being sent
+constexpr size_t kSnapshotLogFactorMax = 4;           // multiplies the log size limit for members that catch up
 
 struct Backlog {  // the inputs for deciding whether a checkpoint is due
   bool has_checkpoint = true;
@@ -30,6 +30,8 @@ struct LogUsage {
 };
 // Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
 uint64_t log_retention_bytes(const LogUsage& log);
+// Returns the log size limit while a member catches up from a snapshot, unless the disk is too small for it.
+uint64_t snapshot_log_bytes_max(const Config& config, uint64_t store_bytes);
 // Returns whether the log has grown enough for a new checkpoint. `grown` is the bytes logged since the last checkpoint.
 // Without this check, every entry would cause a checkpoint while a long log is kept for a slow member.
 bool log_has_grown(const Config& config, uint64_t grown);
@@ -40,7 +42,7 @@ struct LogReaders {  // the Raft indexes that determine which log entries are st
   Index previous_checkpoint;
   Index slowest_follower;                // the lowest match index
   Index first_retained;                  // the oldest entry that fits within log_retention_bytes()
-  std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
+  std::optional<Index> oldest_snapshot;  // see SnapshotSenders::oldest_needed()
 };
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers);
 

@@ -47,9 +47,19 @@ TEST(CheckpointPolicy, TheLargerTheLogTheFewerItIsKeptFor) {
   readers.slowest_follower = Index(500);
   EXPECT_EQ(first(200), 501u);
   EXPECT_EQ(first(201), 991u);
-  readers.oldest_snapshot = Index(300);
-  EXPECT_EQ(first(400), 301u);
   EXPECT_EQ(first(401), 1001u);
+  readers.oldest_snapshot = Index(300);
+  EXPECT_EQ(first(401), 301u);
+  EXPECT_EQ(first(401, true), 1001u);
+}
+
+TEST(CheckpointPolicy, TheLogKeptForASnapshotGrowsWithTheStore) {
+  Config c;
+  EXPECT_EQ(snapshot_log_bytes_max(c, kMiB), 512 * kMiB);
+  EXPECT_EQ(snapshot_log_bytes_max(c, 1000 * kMiB), 2000 * kMiB);
+  EXPECT_EQ(snapshot_log_bytes_max(c, 8000 * kMiB), 4096 * kMiB);
+  c.memory_bytes = 1024 * kMiB;
+  EXPECT_EQ(snapshot_log_bytes_max(c, 8000 * kMiB), 1024 * kMiB);
 }
 
 }  // namespace

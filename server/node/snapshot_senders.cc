@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,7 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   void read_piece();
   void finish(bool sent, const std::string& reason, Index there = {});
   void watch_idle();
+  bool outdated() const;
 
   SnapshotSenders& owner_;
   Replica& replica_;
@@ -108,15 +110,26 @@ void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string
     if (!in.ok() || file >= info_.files.size() || offset >= info_.files[file].size_bytes)
       return finish(false, "the receiver requested an invalid file or offset");
     if (wanted_.size() >= 4 * kPiecesInFlight) return finish(false, "the receiver requested too many chunks at once");
+    if (outdated()) return finish(false, "the log was compacted during the transfer; resuming with a newer snapshot");
+    owner_.catching_up_[to_] = {info_.applied, replica_.now()};
     wanted_.emplace_back(file, offset);
     send_pieces();
   } else if (type == kDone) {
+    owner_.catching_up_[to_] = {info_.applied, replica_.now()};
     finish(true, "");
   } else if (type == kNo) {
     const std::string reason = peer::from_wire_text(std::string(in.lengthed()));
     Index there(in.fixed<uint64_t>());
     finish(false, reason, in.ok() ? there : Index());
   }
+}
+
+// Returns whether the member would need a second snapshot after this one. It can reuse the files that it has received
+// only before it installs them. A member that requested the snapshot to repair its files has its own log.
+bool SnapshotSenders::Sender::outdated() const {
+  if (replica_.log->first_index() <= info_.applied + 1) return false;
+  const std::optional<raft::MemberProgress> progress = owner_.progress_of(to_);
+  return progress && progress->state == raft::ProgressState::kSnapshot;
 }
 
 // Reads one piece at a time, so that responses are sent in request order.
@@ -203,10 +216,30 @@ io::Nanos SnapshotSenders::throttle(uint64_t bytes) {
   return wait;
 }
 
-std::optional<Index> SnapshotSenders::oldest_in_flight() const {
+std::optional<raft::MemberProgress> SnapshotSenders::progress_of(MemberId member) const {
+  for (const raft::MemberProgress& progress : replica_.raft->progress())
+    if (progress.id == member) return progress;
+  return std::nullopt;
+}
+
+bool SnapshotSenders::update(MemberId member, CatchUp& catch_up) const {
+  const std::optional<raft::MemberProgress> progress = progress_of(member);
+  if (!progress || !replica_.transport->connected(member)) return false;
+  if (progress->match > catch_up.reached) catch_up = {progress->match, replica_.now()};
+  return progress->match < replica_.store->state().applied && replica_.log->first_index() <= catch_up.reached + 1 &&
+         replica_.now() - catch_up.progress_at < kCatchUpIdleTimeout;
+}
+
+std::optional<Index> SnapshotSenders::oldest_needed(uint64_t log_bytes_max) {
+  for (auto it = catching_up_.begin(); it != catching_up_.end();)
+    it = update(it->first, it->second) ? std::next(it) : catching_up_.erase(it);
+  if (replica_.log->bytes_total() > log_bytes_max) return std::nullopt;
   std::optional<Index> oldest;
+  for (const auto& [member, catch_up] : catching_up_)
+    if (!oldest || catch_up.reached < *oldest) oldest = catch_up.reached;
   for (const auto& [to, sender] : senders_)
-    if (!sender->over() && (!oldest || sender->applied() < *oldest)) oldest = sender->applied();
+    if (!sender->over() && replica_.transport->connected(to) && (!oldest || sender->applied() < *oldest))
+      oldest = sender->applied();
   return oldest;
 }
 

@@ -138,6 +138,12 @@ uint64_t SpaceMonitor::log_bytes_max() const {
   return free_space_.log_share(disk_usage(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
 }
 
+uint64_t SpaceMonitor::catch_up_log_bytes_max() const {
+  const FreeSpace::Usage usage = disk_usage();
+  const uint64_t wanted = snapshot_log_bytes_max(replica_.config, usage.segments);
+  return kSnapshotLogFactorMax * free_space_.log_share(usage, wanted / kSnapshotLogFactorMax);
+}
+
 void SpaceMonitor::measure() {
   if (replica_.config.free_space_floor_bytes == 0 || replica_.stopped || measuring_) return;
   measuring_ = true;

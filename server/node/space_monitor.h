@@ -30,6 +30,7 @@ class SpaceMonitor {
   uint64_t quota_bytes() const;  // 0 means no quota
   Status check_free_space(uint64_t bytes) const;
   uint64_t log_bytes_max() const;  // the WAL size above which the Raft log is compacted
+  uint64_t catch_up_log_bytes_max() const;  // the same while a member catches up from a snapshot
 
   void start();
   void count_local_writes();  // rechecks the free space once the WAL has grown enough
