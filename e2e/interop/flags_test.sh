@@ -505,6 +505,8 @@ check "fairlead-log-io" ours log_mode --fairlead-log-io=pwrite
 check "fairlead-checkpoint-tail" ours checkpoint_soon --fairlead-checkpoint-tail=1MiB
 check "fairlead-scrub-interval" ours scrubbed --fairlead-scrub-interval=200ms --fairlead-checkpoint-tail=1MiB
 check "rates that are too low" rates_too_low
+check "a commit interval that is too long" says "between 0 and 50ms" \
+  timeout 20 "$FAIRLEAD_BIN/fairlead" --data-dir "$work/interval" --fairlead-commit-interval=1s
 check "fairlead-log-segment" ours small_segments --fairlead-log-segment=1MiB
 check "fairlead-value-cache" ours small_cache --fairlead-value-cache=1MiB --fairlead-checkpoint-tail=1MiB
 check "fairlead-memory-limit" ours small_cache --fairlead-memory-limit=4MiB --fairlead-checkpoint-tail=1MiB

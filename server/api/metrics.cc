@@ -121,6 +121,12 @@ void add_alarms(telemetry::Page& page, const node::Node& node) {
   page.counter("fairlead_proposals_repeated_total",
                "Committed proposals that were not applied because they were duplicates or had expired.",
                static_cast<double>(s.proposals_repeated));
+  page.counter("fairlead_group_commit_delayed_total",
+               "Batches of proposals that waited for more proposals (--fairlead-commit-interval).",
+               static_cast<double>(s.group_commit.delayed));
+  page.counter("fairlead_group_commit_misses_total",
+               "Delayed batches during which proposals stopped arriving. Repeated misses suspend the delay.",
+               static_cast<double>(s.group_commit.misses));
   page.counter("fairlead_hash_checks_total", "Corruption checks that this member ran as leader.",
                static_cast<double>(s.hash_checks));
   page.counter("fairlead_hash_mismatches_total", "Corruption checks that found a hash mismatch.",

@@ -360,6 +360,9 @@ const Flag kFlags[] = {
      "e2e/interop/gateway_test.py: test_legacy_errors"},
     {"Fairlead", "fairlead-log-segment", Kind::kBytes, field<&Options::fairlead_log_segment_bytes>,
      "Maximum size of a Raft log segment. Segment size grows with the write load.", "e2e/interop/flags_test.sh: fairlead-log-segment"},
+    {"Fairlead", "fairlead-commit-interval", Kind::kDurationMs, field<&Options::fairlead_commit_interval_ms>,
+     "Time for which concurrent writes are collected into one Raft log write, to save CPU and syncs (at most 50ms; 0 to disable).",
+     "server/node/group_commit_test.cc: IndependentWritersShareOneSyncPerInterval"},
 
     {"Other", "config-file", Kind::kString, field<&Options::config_file>,
      "Path to the server configuration file. Note that if a configuration file is provided, other command line flags and environment variables will be ignored.", "e2e/interop/flags_test.sh: config-file"},

@@ -136,7 +136,8 @@ struct Options {
   int64_t fairlead_scrub_rate_bytes = 8 << 20;
   int64_t fairlead_scrub_interval_ms = 24 * 3'600'000;
   int64_t fairlead_snapshot_rate_bytes = 256 << 20;
-  int64_t fairlead_log_segment_bytes = 64 << 20;
+  int64_t fairlead_log_segment_bytes = 16 << 20;
+  int64_t fairlead_commit_interval_ms = 2;
   bool fairlead_gateway_legacy_errors = false;
   bool fairlead_drop_v2_keys = false;
   bool fairlead_accept_old_data = false;

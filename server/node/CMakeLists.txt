@@ -1,6 +1,6 @@
 fairlead_library(fairlead_node
   SOURCES alarm_changes.cc applier.cc autocompact.cc checkpoint_policy.cc checkpointer.cc
-  SOURCES corruption_checker.cc fetcher.cc hasher.cc history_guard.cc leadership.cc
+  SOURCES corruption_checker.cc fetcher.cc group_commit.cc hasher.cc history_guard.cc leadership.cc
   SOURCES lessor.cc log_writer.cc member_replacer.cc membership_changes.cc
   SOURCES memory_check.cc memory_monitor.cc space_monitor.cc stages.cc
   SOURCES node.cc
@@ -13,6 +13,7 @@ if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster COLD_SOURCES cluster_for_test.cc DEPS peer_message_tap fairlead_node fairlead_io_sim)
 endif()
 fairlead_test(node_test
+  SOURCES group_commit_test.cc snapshot_catch_up_test.cc
   SOURCES snapshot_install_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc
     repair_test.cc space_test.cc stages_test.cc start_guard_test.cc v2_store_test.cc
   SOURCES auth_test.cc memory_test.cc

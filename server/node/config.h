@@ -50,6 +50,7 @@ struct Config {
 
   io::Nanos heartbeat_interval = 100 * io::kMillisecond;
   io::Nanos election_timeout = 1000 * io::kMillisecond;
+  io::Nanos commit_interval = 0;  // see group_commit.h
 
   size_t txn_ops_max = 128;
   size_t request_bytes_max = 1536 * 1024;
@@ -86,7 +87,7 @@ struct Config {
   io::Nanos lease_checkpoint_interval = 300 * io::kSecond;
   io::Nanos auto_disarm_delay = 60 * io::kSecond;  // NOSPACE ends after so long below 90 %; 0: by hand only
   size_t log_first_segment_bytes = 1 << 20;
-  size_t log_segment_bytes = 64 << 20;
+  size_t log_segment_bytes = 16 << 20;
   size_t log_keep_bytes = 64 << 20;  // of released entries kept for followers that lag a little
   // --snapshot-catchup-entries: so many entries before a checkpoint stay in the log, as long as it does not grow too
   // large for that.

@@ -267,7 +267,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       alarms_(*replica_, proposals_, barrier_),
       checkpointer_(*replica_, applier_,
                     {.log_bytes_max = [this] { return space_.log_bytes_max(); },
-                     .oldest_snapshot = [this] { return senders_.oldest_in_flight(); },
+                     .oldest_snapshot = [this] { return senders_.oldest_needed(space_.catch_up_log_bytes_max()); },
                      .on_written = [this] { finish_stop(); }}),
       space_(*replica_, proposals_, alarms_, checkpointer_, memory_),
       users_(*replica_, proposals_, space_),

@@ -37,6 +37,7 @@ void Proposals::propose_entry(state::EntryKind kind, std::string_view payload, O
     replica_.post([done = std::move(done), refused] { done(refused, nullptr); });
     return;
   }
+  group_commit_.add(bytes, !pending_.empty(), on_follower == OnFollower::kFail);
   uint64_t id = next_request_id();
   BytesBuilder builder(state::kEnvelopeBytes + payload.size());
   char* p = builder.data();
@@ -79,6 +80,7 @@ void Proposals::submit() {
     for (uint64_t id : dropped) fail(id, err_leader_changed());
     if (queue_.empty() || replica_.raft->leader().value == 0) return;
   }
+  if (group_commit_.should_wait()) return;
   // Use half of the leader's limit for uncommitted data, so that smaller batches cannot starve this one.
   const size_t batch_bytes_max = MemoryPlan{replica_.config.memory_bytes}.share(64, kProposeBatchBytesMax);
   std::vector<Bytes> data;

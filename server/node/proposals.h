@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/node/group_commit.h"
 #include "server/node/replica.h"
 
 namespace fairlead::node {
@@ -70,6 +71,7 @@ class Proposals {
   void fail(uint64_t id, const Status& reason);
 
   Replica& replica_;
+  GroupCommit group_commit_{*replica_.world.loop, replica_.config.commit_interval, replica_.stats.group_commit};
   uint64_t request_base_ = replica_.request_id_base();
   uint64_t next_request_ = 1;
   std::unordered_map<uint64_t, Pending> pending_;  // looked up by id only

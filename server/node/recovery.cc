@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "server/node/checkpoint_policy.h"
 #include "server/node/memory_check.h"
 #include "server/node/memory_plan.h"
 #include "server/node/replica.h"
@@ -101,6 +102,9 @@ Result<storage::RecoveredLog> Replica::recover() {
   args.log_dir = config.log_dir;
   args.options.log.first_segment_bytes = config.log_first_segment_bytes;
   args.options.log.segment_bytes = config.log_segment_bytes;
+  args.options.log.full_spares_max =
+      std::min<size_t>(8, (config.checkpoint_log_bytes + config.log_keep_bytes) / config.log_segment_bytes);
+  args.options.log.recovered_bytes_max = snapshot_log_bytes_max(config, /*store_bytes=*/0);
   args.options.log.cache_bytes_max = config.recent_entries_bytes;
   const MemoryPlan plan{config.memory_bytes};
   args.options.log.batch_bytes_max = plan.share(128, args.options.log.batch_bytes_max);

@@ -8,6 +8,7 @@
 
 #include "base/histogram.h"
 #include "base/ids.h"
+#include "server/node/group_commit.h"
 #include "server/state/operation.h"
 
 namespace fairlead::node {
@@ -60,6 +61,7 @@ struct Stats {
   uint64_t checkpoints = 0;
   uint64_t snapshots_sent = 0;
   int64_t snapshot_throttled_ns = 0;
+  GroupCommitStats group_commit;
   uint64_t snapshots_installed = 0;
   uint64_t leases_expired = 0;
   uint64_t free_bytes = 0;      // on the disk, at the last look; 0: none yet

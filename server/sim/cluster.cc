@@ -70,6 +70,7 @@ node::Config Cluster::config_of(size_t member) {
   c.checkpoint_interval = config_.checkpoint_interval;
   c.log_first_segment_bytes = config_.log_first_segment_bytes;
   c.log_segment_bytes = config_.log_segment_bytes;
+  c.commit_interval = member % 2 == 0 ? 2 * io::kMillisecond : 0;
   c.log_keep_bytes = config_.log_keep_bytes;
   c.catchup_entries = config_.catchup_entries;
   c.value_cache_bytes = config_.value_cache_bytes;

@@ -3,7 +3,7 @@ fairlead_library(fairlead_storage
           scrubber.cc segment_format.cc segment_reader.cc
           segment_writer.cc store.cc store_checkpoint.cc store_load.cc store_snapshot.cc
   DEPS fairlead_io fairlead_raft fairlead_mvcc fairlead_base OpenSSL::Crypto)
-fairlead_test(storage_log_test SOURCES log_test.cc DEPS fairlead_storage)
+fairlead_test(storage_log_test SOURCES log_test.cc log_limits_test.cc DEPS fairlead_storage)
 fairlead_test(storage_store_test SOURCES store_snapshot_test.cc store_test.cc cleaner_test.cc dead_list_test.cc DEPS fairlead_storage)
 fairlead_test(storage_real_disk_test SOURCES real_disk_test.cc DEPS fairlead_storage)
 fairlead_test(storage_overlay_test SOURCES overlay_test.cc DEPS fairlead_storage)

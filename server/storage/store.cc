@@ -172,8 +172,8 @@ Result<Store::Opened> Store::open(io::World& world, const OpenArgs& args) {
   Opened out;
   auto core = std::make_shared<Core>(world, args);
   RETURN_IF_ERROR(core->begin(args, out.first_start));
-  ASSIGN_OR_RETURN(
-      out.log, Log::recover(world, core->log_dir_, core->manifest_.local.log_id, out.first_start, args.options.log));
+  ASSIGN_OR_RETURN(out.log, Log::recover(world, core->log_dir_, core->manifest_.local.log_id, out.first_start,
+                                         args.options.log, core->manifest_.shared.applied));
   RETURN_IF_ERROR(core->join_log(out.log, out.first_start));
   out.store.reset(new Store(std::move(core)));
   return out;

@@ -155,6 +155,9 @@ Result<node::Config> node_config(const Options& o) {
   c.checkpoint_tail_bytes = static_cast<size_t>(std::max<int64_t>(o.fairlead_checkpoint_tail_bytes, 1 << 20));
   c.log_segment_bytes = static_cast<size_t>(o.fairlead_log_segment_bytes) / io::kDiskBlockBytes * io::kDiskBlockBytes;
   if (c.log_segment_bytes < (1 << 20)) return invalid_argument("--fairlead-log-segment must be at least 1MiB");
+  if (o.fairlead_commit_interval_ms < 0 || o.fairlead_commit_interval_ms > 50)
+    return invalid_argument("--fairlead-commit-interval must be between 0 and 50ms");
+  c.commit_interval = o.fairlead_commit_interval_ms * io::kMillisecond;
   return c;
 }
 
