@@ -2,7 +2,7 @@
 # through gRPC C++, as a second opinion.
 fairlead_library(fairlead_bench_common SOURCES messages.cc options.cc result.cc DEPS fairlead_base)
 fairlead_benchmark(fairlead-bench
-  SOURCES load.cc auth_load.cc closed_loop.cc crowd.cc gateway_load.cc lease_load.cc
+  SOURCES load.cc auth_load.cc closed_loop.cc crowd.cc gateway_load.cc lease_load.cc paced_load.cc
   SOURCES watch_lists_load.cc probes.cc
   SOURCES list_load.cc watch_load.cc zookeeper_load.cc
   DEPS fairlead_bench_common fairlead_net fairlead_io)

@@ -3,10 +3,10 @@ import dataclasses
 import statistics
 from typing import Any
 
-from report import BASELINE, TARGETS, US, markdown_table, show
+from figures import BASELINE, CPU, US, markdown_table, rounds_of, show
+from targets import TARGETS
 
 RATIO_MAX = 1.03
-CPU = "cpu_us_per_op"
 
 
 @dataclasses.dataclass
@@ -38,14 +38,14 @@ class Comparison:
 
 def compare(rows: list[dict[str, Any]], scenarios: list[tuple[str, str]]) -> list[Comparison]:
     """The figure of each target, and the CPU of each scenario that has no target."""
-    figures = [(text, name, column) for text, name, column, _ in TARGETS]
+    figures = [(target.text, target.scenario, target.column) for target in TARGETS]
     with_target = {name for _, name, _ in figures}
     figures += [(f"{label}: CPU", name, CPU) for name, label in scenarios if name not in with_target]
     found = []
     for text, name, column in figures:
-        today, before = ([row[column] for row in rows if (row["scenario"], row["contender"]) == (name, c)] for c in (US, BASELINE))
-        if before:
-            found.append(Comparison(text, column, today, before))
+        today, before = (rounds_of(rows, name, c, column) for c in (US, BASELINE))
+        if rounds := min(len(today), len(before)):  # they differ after a failure
+            found.append(Comparison(text, column, today[:rounds], before[:rounds]))
     return found
 
 

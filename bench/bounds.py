@@ -62,7 +62,7 @@ def peak_memory(member: Member) -> Iterator[Figures]:
     figures = {"rss_before_bytes": member.memory()["rss_bytes"]}
     yield figures
     member.check_alive()
-    figures["rss_peak_bytes"] = 1024 * int((process / "status").read_text().split("VmHWM:")[1].split()[0])
+    figures["rss_peak_bytes"] = member.peak_bytes()
 
 
 @contextlib.contextmanager

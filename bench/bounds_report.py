@@ -1,5 +1,5 @@
 """The report's section on the part `bounds`."""
-from report import BASELINE, US, markdown_table, show
+from figures import BASELINE, US, markdown_table, show
 
 Medians = dict[str, dict[str, dict[str, float]]]  # by scenario, contender and column
 

@@ -7,12 +7,10 @@ namespace fairlead::bench {
 namespace {
 constexpr std::string_view kPut = "/etcdserverpb.KV/Put", kRange = "/etcdserverpb.KV/Range";
 constexpr uint64_t kErrorsMax = 1000;  // after which a measurement is given up
-constexpr size_t kPreparedValues = 64;
 }  // namespace
 
 ClosedLoop::ClosedLoop(std::vector<std::unique_ptr<net::Client>>& clients, const Options& options, What what)
-    : clients_(clients), options_(options), what_(what), random_(options.keys) {
-  for (size_t i = 0; i < kPreparedValues; ++i) values_.push_back(value_of(i, options.value_bytes));
+    : clients_(clients), options_(options), what_(what), random_(static_cast<uint64_t>(monotonic_nanos())) {
   if (options.token.empty()) return;
   metadata_ = {{"token", options.token}};
   call_options_.metadata = &metadata_;
@@ -31,7 +29,7 @@ Bytes ClosedLoop::request() {
   uint64_t n = what_.sequential ? next_key_++ : random_.next() % options_.keys;
   std::string key = key_name(n, options_.key_bytes);
   if (what_.reads) return range_request(key, !options_.linearizable);
-  return put_request(key, values_[random_.next() % values_.size()]);
+  return put_request(key, values_.next(random_));
 }
 
 void ClosedLoop::next(net::Client& client) {

@@ -7,6 +7,7 @@
 
 #include "bench/modes.h"
 #include "bench/result.h"
+#include "bench/values.h"
 
 namespace fairlead::bench {
 
@@ -39,8 +40,8 @@ class ClosedLoop {
   What what_;
   net::Metadata metadata_;
   net::CallOptions call_options_;
-  Random random_;
-  std::vector<std::string> values_;
+  Random random_;  // differs in each run, so that a round does not read what the previous one left in a cache
+  FreshValues values_{options_};
   size_t next_client_ = 0;
   uint64_t next_key_ = 0;
   int open_ = 0;

@@ -1,4 +1,5 @@
 """Members of one contender as plain processes, each in a directory of its own on a real disk."""
+import contextlib
 import json
 import os
 import pathlib
@@ -6,6 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e/lib"))
 import harness  # noqa: E402
@@ -61,6 +63,13 @@ class Member(harness.Member):
         value = lambda field: int(re.search(rf"^{field}:\s+(\d+) kB", text, re.M).group(1)) * 1024
         return {"rss_bytes": value("Rss"), "anonymous_bytes": value("Anonymous")}
 
+    def peak_bytes(self) -> int:
+        return 1024 * int(pathlib.Path(f"/proc/{self.pid}/status").read_text().split("VmHWM:")[1].split()[0])
+
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of all threads, or 0 if the member is down. The clock ID is that of clock_getcpuclockid(3)."""
+        return time.clock_gettime(~self.pid << 3 | 2) if self.running() else 0
+
     def metric(self, name: str) -> float:
         found = self.counters([name])
         if name not in found:
@@ -81,6 +90,7 @@ class Cluster:
 
     def __init__(self, contender, size, directory, ctl):
         self.contender, self.ctl = contender, ctl
+        self.root_token = ""  # set by a benchmark that enables authentication
         self.directory = pathlib.Path(directory) / f"{contender['name']}-{size}"
         shutil.rmtree(self.directory, ignore_errors=True)
         self.members = [Member(f"m{i + 1}", contender["program"], self.directory / f"m{i + 1}") for i in range(size)]
@@ -92,6 +102,8 @@ class Cluster:
                 member.initial_cluster = self.initial
                 member.flags = ["--initial-cluster-state", "new", "--initial-cluster-token", "bench", "--log-level", "error",
                                 *self.contender["flags"]]
+                if port := self.contender.get("tls_port"):  # a second listener of a single member
+                    member.flags += ["--listen-client-urls", f"{member.url},https://127.0.0.1:{port}"]
                 member.spawn()
             self.wait_ready()
         except BaseException:
@@ -140,6 +152,9 @@ class Cluster:
                 return status["Endpoint"]
         raise BenchError(f"{self.contender['name']}: no leader")
 
+    def cpu_seconds(self) -> float:
+        return sum(member.cpu_seconds() for member in self.members)
+
     def fsyncs(self):
         total = {}
         for member in self.members:
@@ -148,4 +163,8 @@ class Cluster:
         return total
 
     def disk_bytes(self):
-        return sum(f.stat().st_blocks * 512 for f in self.directory.rglob("*") if f.is_file())
+        total = 0
+        for path in self.directory.rglob("*"):
+            with contextlib.suppress(FileNotFoundError):  # running members delete files
+                total += path.stat().st_blocks * 512
+        return total

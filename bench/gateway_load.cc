@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "bench/modes.h"
+#include "bench/values.h"
 
 namespace fairlead::bench {
 
@@ -125,7 +126,7 @@ class Visitor final : public io::StreamHandler {
   std::string gateway_request(const std::string& key) {
     std::string body = "{\"key\":\"" + base64(key) + "\"";
     body += reads_ ? options_.linearizable ? "}" : ",\"serializable\":true}"
-                   : ",\"value\":\"" + base64(some_value()) + "\"}";
+                   : ",\"value\":\"" + base64(values_.next(random_)) + "\"}";
     return request(reads_ ? "POST /v3/kv/range" : "POST /v3/kv/put", "application/json", body);
   }
   std::string v2_request(const std::string& key) {
@@ -175,6 +176,7 @@ class Visitor final : public io::StreamHandler {
   const Options& options_;
   bool reads_, v2_;
   Random random_;
+  FreshValues values_{options_};
   Counts& counts_;
   std::string host_;
   std::unique_ptr<io::Stream> stream_;

@@ -109,6 +109,7 @@ int main(int argc, char** argv) {
   using Mode = Result<std::string> (*)(io::RealWorld&, const bench::Options&);
   static const std::map<std::string, Mode> kModes = {{"put", bench::run_closed_loop},
                                                      {"read", bench::run_closed_loop},
+                                                     {"paced", bench::run_paced},
                                                      {"fill", bench::run_fill},
                                                      {"authenticate", bench::run_authenticate},
                                                      {"connect", bench::run_connect},

@@ -8,6 +8,7 @@
 
 #include "bench/options.h"
 #include "bench/result.h"
+#include "bench/values.h"
 #include "proto/rpc.grpc.pb.h"
 
 namespace fairlead::bench {
@@ -18,8 +19,7 @@ using etcdserverpb::KV;
 
 class Loop {
  public:
-  explicit Loop(const Options& options)
-      : options_(options), random_(options.keys), value_(value_of(1, options.value_bytes)) {
+  explicit Loop(const Options& options) : options_(options), random_(options.keys), values_(options) {
     int connections = std::min(options.connections, options.in_flight);
     for (int i = 0; i < connections; ++i) {
       grpc::ChannelArguments arguments;
@@ -83,7 +83,7 @@ class Loop {
     } else {
       etcdserverpb::PutRequest request;
       request.set_key(key);
-      request.set_value(value_);
+      request.set_value(values_.next(random_));
       call->put_reader = stub.AsyncPut(&call->context, request, &queue_);
       call->put_reader->Finish(&call->put, &call->status, call);
     }
@@ -109,7 +109,7 @@ class Loop {
 
   const Options& options_;
   Random random_;
-  std::string value_;
+  FreshValues values_;
   std::vector<std::unique_ptr<KV::Stub>> stubs_;
   grpc::CompletionQueue queue_;
   int open_ = 0;

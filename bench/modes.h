@@ -28,6 +28,7 @@ Window measure(io::RealLoop& loop, const Options& options, const std::function<v
 Result<std::string> log_in(io::RealLoop& loop, net::Client& client, const Options& options);
 
 Result<std::string> run_closed_loop(io::RealWorld& world, const Options& options);  // put, read
+Result<std::string> run_paced(io::RealWorld& world, const Options& options);
 Result<std::string> run_fill(io::RealWorld& world, const Options& options);
 Result<std::string> run_authenticate(io::RealWorld& world, const Options& options);
 Result<std::string> run_connect(io::RealWorld& world, const Options& options);

@@ -32,7 +32,8 @@ std::string help_text() {
   return "usage: fairlead-bench MODE --endpoints HOST:PORT,... [flags]\n"
          "Runs one benchmark and prints one line of JSON per phase. Modes:\n"
          "  put           write random keys in a closed loop\n"
-         "  fill          write every key once, in order, then exit\n"
+         "  paced         write random keys at --put-rate per second, until --seconds or SIGUSR1\n"
+         "  fill          write every key once, in order, then exit; --compressibility N makes 1/N of a value random\n"
          "  read          read random keys in a closed loop (run fill first)\n"
          "  gateway-put, gateway-read\n"
          "                put or read through the JSON gateway (HTTP/1.1), one request at a time per connection\n"
@@ -70,6 +71,9 @@ Result<Options> parse_options(int argc, char** argv) {
       {"--keys", [&](const std::string& v) { return parse_number(v, &o.keys) && o.keys > 0; }},
       {"--key-bytes", [&](const std::string& v) { return parse_number(v, &o.key_bytes) && o.key_bytes >= 16; }},
       {"--value-bytes", [&](const std::string& v) { return parse_number(v, &o.value_bytes); }},
+      {"--compressibility",
+       [&](const std::string& v) { return parse_number(v, &o.compressibility) && o.compressibility > 0; }},
+      {"--put-rate", [&](const std::string& v) { return parse_number(v, &o.put_rate) && o.put_rate > 0; }},
       {"--consistency",
        [&](const std::string& v) {
          o.linearizable = v == "l";

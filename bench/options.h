@@ -20,6 +20,8 @@ struct Options {
   uint64_t keys = 100'000;
   size_t key_bytes = 32;
   size_t value_bytes = 256;
+  size_t compressibility = 1;  // of values; 1 is incompressible
+  double put_rate = 1000;      // per second, in the mode paced
   bool linearizable = false;
   int watchers = 1000;
   int streams = 100;

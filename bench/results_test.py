@@ -9,7 +9,7 @@ import bounds_report
 import duet
 import headline
 import pytest
-from report import BASELINE, THEM, US
+from figures import BASELINE, THEM, US
 
 
 def compare(rounds: dict[str, list[float]]) -> list[baseline.Comparison]:
@@ -50,8 +50,8 @@ def test_the_readme_and_the_report_match_the_stored_measurements() -> None:
 
 def test_the_readme_claims_no_more_than_was_measured() -> None:
     assert [headline.times(ratio) for ratio in (2.04, 2.49, 6.99)] == ["2", "2.4", "6"]
-    with pytest.raises(ValueError, match="not an advantage"):
-        headline.times(0.9)
+    assert headline.claim("{} times", 2.49, [0.99, 2.49, 6.9]) == "- 2.4 times (range: 0.9 to 6).\n"
+    assert not headline.claim("{} times", 0.9, [0.9])
 
 
 def test_a_comparison_with_a_baseline_is_not_published(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,61 +2,98 @@
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
+# shellcheck source=conformance.sh
+. "$root/tools/dev/conformance.sh"
 # shellcheck source=go.sh
 . "$root/tools/dev/go.sh"
 # shellcheck source=release.sh
 . "$root/tools/dev/release.sh"
 
-# bench_baseline ARGUMENT...: builds the server that --baseline names, if any, and exports where it is.
+# bench_baseline ARGUMENT...: builds the server that --baseline or --release names, if any, and exports where it is.
 bench_baseline() {
-  local name='' commit
+  local name='' flag commit
   while [ $# -gt 0 ]; do
     case $1 in
-      --baseline) name=${2:-} ;;
-      --baseline=*) name=${1#*=} ;;
+      --baseline | --release) flag=$1 name=${2:-} ;;
+      --baseline=* | --release=*) flag=${1%%=*} name=${1#*=} ;;
     esac
     shift
   done
   [ -n "$name" ] || return 0
   # The cache key is the commit hash, because a branch can move.
   commit=$(git -C "$root" rev-parse --quiet --verify --short=7 "$name^{commit}") ||
-    fail "--baseline: $name is not a commit in this clone" "check the name, or git fetch --unshallow"
+    fail "$flag: $name is not a commit in this clone" "check the name, or git fetch --unshallow"
   release_programs "$commit" fairlead
   BASELINE_BIN=$(release_bin_dir "$commit")
   export BASELINE_BIN
 }
 
+# bench_programs TOOL...: builds the tools and the server, and exports where they are. FAIRLEAD_SERVER replaces the server.
+bench_programs() {
+  local tool
+  export FAIRLEAD_BIN=$bin_dir
+  if [ -z "${FAIRLEAD_SERVER:-}" ]; then
+    build_programs fairlead "$@"
+    return
+  fi
+  [[ -f $FAIRLEAD_SERVER && -x $FAIRLEAD_SERVER ]] || fail "FAIRLEAD_SERVER: $FAIRLEAD_SERVER is not a program"
+  build_programs "$@"
+  FAIRLEAD_BIN=$bin_dir-bench
+  mkdir -p "$FAIRLEAD_BIN"
+  ln -sf "$(realpath "$FAIRLEAD_SERVER")" "$FAIRLEAD_BIN/fairlead"
+  for tool in "$@"; do ln -sf "$bin_dir/$tool" "$FAIRLEAD_BIN/$tool"; done
+}
+
+bench_kubernetes() {
+  local code=0
+  bench_baseline "$@"
+  bench_programs fairleadctl fairlead-bench
+  go_programs etcd
+  say "The Kubernetes workload"
+  ETCD_BIN=$(etcd_bin_dir) python3 -B "$root/bench/kubernetes.py" "$@" || code=$?
+  python3 -B "$root/bench/headline.py" --write # The main report and the README include its published targets.
+  return $code
+}
+
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
+  if [ "${1:-}" = apiserver ]; then
+    bench_apiserver "${@:2}"
+    return
+  fi
   case " $* " in *" -h "* | *" --help "*)
-    [ "$1" != zookeeper ] || exec python3 -B "$root/bench/zookeeper.py" --help
+    case $1 in kubernetes | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
     exec "$root/bench/run" --help
     ;;
   esac
+  if [ "${1:-}" = kubernetes ]; then
+    bench_kubernetes "${@:2}"
+    return
+  fi
   if [ "${1:-}" = backup ]; then
-    build_programs fairlead fairleadctl
+    bench_programs fairleadctl
     say "Backup and restore"
-    FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/backup.py" "${@:2}"
+    exec python3 -B "$root/bench/backup.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
-    build_programs fairlead fairlead-bench
+    bench_programs fairlead-bench
     go_programs etcd35
     say "v2 API writes, compared with etcd 3.5"
-    FAIRLEAD_BIN=$bin_dir ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
+    ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
   fi
   if [ "${1:-}" = zookeeper ]; then
-    build_programs fairlead fairleadctl fairlead-bench
+    bench_programs fairleadctl fairlead-bench
     say "Three members, compared with three ZooKeeper servers"
-    FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/zookeeper.py" "${@:2}"
+    exec python3 -B "$root/bench/zookeeper.py" "${@:2}"
   fi
   bench_baseline "$@"
-  build_programs fairlead fairleadctl fairlead-bench fairlead-bench-grpc
+  bench_programs fairleadctl fairlead-bench fairlead-bench-grpc
   go_programs etcd
   if [ "${1:-}" = start ]; then
     shift
     say "Time from startup to the first write; repeated starts and stops"
-    FAIRLEAD_BIN=$bin_dir ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/start.py" "$@"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/start.py" "$@"
   fi
   say "Benchmark"
-  FAIRLEAD_BIN=$bin_dir ETCD_BIN=$(etcd_bin_dir) exec "$root/bench/run" "$@"
+  ETCD_BIN=$(etcd_bin_dir) exec "$root/bench/run" "$@"
 }

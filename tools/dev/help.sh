@@ -76,8 +76,12 @@ verb_help() {
       --context NAME    on the existing Kubernetes cluster of a kubectl context
       down              stop and remove the demo                                            5 s
   bench [--only PART] [--quick]
-                        compare Fairlead with etcd 3.7.1 and write a report with plots      20 min
+                        compare Fairlead with etcd 3.7.5 and write a report with plots      25 min
       --baseline COMMIT also compare with that commit; the limit is a 3% regression         35 min, 25 min
+      --release COMMIT  also measure that commit, in turn, for the main targets             35 min, 30 min
+      --merge           update only the measured parts of the published report
+      kubernetes        replay Kubernetes' requests; find the most nodes sustained          20 min
+      apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      10 min
       start [--rounds N] [--starts N]
                         time from startup to the first write; 1,000 starts and stops        2 min
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min

@@ -39,7 +39,7 @@ requirements_of() {
     'bench '*'-h '* | 'bench '*'--help '*) echo python3 ;;
     'bench backup '*) echo @build zstd ;;
     'bench zookeeper '*) echo @build zookeeper ;;
-    'bench '*--baseline*) echo @e2e +clone ;;
+    'bench '*--baseline* | 'bench '*--release*) echo @e2e +clone ;;
     'bench '*) echo @e2e ;;
     'build '* | 'sim '* | 'image ' | 'setup --build ') echo @build ;;
     'demo ') echo +root @kubernetes ;;
