@@ -7,6 +7,7 @@
 #include "server/mvcc/impl.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/mix.h"
+#include "server/mvcc/request_cost.h"
 
 namespace fairlead::mvcc {
 namespace {
@@ -97,7 +98,7 @@ void KeyspaceImpl::evaluate(const TxnRequest& request, const ColdRecords& values
                             Path& path) const {
   bool succeeded = std::all_of(request.compares.begin(), request.compares.end(),
                                [&](const Compare& c) { return holds(c, values, missing); });
-  path.push_back(succeeded);
+  path.push_back(static_cast<char>(succeeded));
   for (const RequestOp& op : branch(request, succeeded)) {
     if (const auto* txn = as<TxnRequest>(op)) evaluate(*txn, values, missing, path);
   }
@@ -106,6 +107,7 @@ void KeyspaceImpl::evaluate(const TxnRequest& request, const ColdRecords& values
 // ---- Needs ----
 
 void KeyspaceImpl::needs_put(const PutRequest& r, const ColdRecords& values, std::vector<Position>& missing) const {
+  if (!r.prev_kv && !r.ignore_value && !versions_in_records_) return;
   SlotId id = find(r.key);
   if (id == kNoSlot || slots_[id].tombstone()) return;
   const Slot& slot = slots_[id];
@@ -145,10 +147,11 @@ void KeyspaceImpl::needs_ops(const TxnRequest& request, const Path& path, size_t
 std::vector<Position> KeyspaceImpl::needs(const Command& command, const ColdRecords& values) const {
   std::vector<Position> missing;
   if (const auto* put = std::get_if<PutRequest>(&command)) {
-    if (put->prev_kv || put->ignore_value || versions_in_records_) needs_put(*put, values, missing);
+    needs_put(*put, values, missing);
   } else if (const auto* del = std::get_if<DeleteRangeRequest>(&command)) {
     needs_delete(*del, values, missing);
   } else if (const auto* txn = std::get_if<TxnRequest>(&command)) {
+    if (!versions_in_records_ && read_scope(*txn) == ReadScope::kNothing) return missing;
     Path path;
     evaluate(*txn, values, missing, path);
     size_t at = 0;
@@ -191,7 +194,7 @@ void note_omitted(ApplyResult& out, std::string_view key) {
 }
 }  // namespace
 
-// Afterwards the record's key and value point to memory that outlives the request.
+// Returns 0 for a deferred tombstone. Otherwise it points the record's key and value to the stored copy.
 Place KeyspaceImpl::append_to_tail(SlotId id, KeyRecord& record) {
   constexpr size_t kCheckpointBytesPerRecord = 128;  // in the tail's list, the frozen list and the segment's directory
   const auto sub = static_cast<uint32_t>(record.position.sub);
@@ -213,7 +216,7 @@ Place KeyspaceImpl::append_to_tail(SlotId id, KeyRecord& record) {
   return place;
 }
 
-void KeyspaceImpl::write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, const KeyRecord& record) {
+void KeyspaceImpl::write(Txn& txn, SlotId id, bool fresh, const KeyRecord& record) {
   Slot& slot = slots_[id];
   if (txn.out.events.size() == kEventsMax) {
     for (const Event& earlier : txn.out.events) note_omitted(txn.out, earlier.record.key);
@@ -222,6 +225,8 @@ void KeyspaceImpl::write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, c
   if (txn.out.events_omitted) note_omitted(txn.out, record.key);
   Event unwanted;
   Event& event = txn.out.events_omitted ? unwanted : txn.out.events.emplace_back();
+  const bool was_live = !fresh && !slot.tombstone();
+  const bool watched = was_live && cache_budget_.previous_in_use(revision_);
   if (!fresh) {
     if (slot.main() < txn.main) {
       event.has_prev = !slot.tombstone();
@@ -236,6 +241,9 @@ void KeyspaceImpl::write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, c
     uint64_t size = logical_size(slot);
     uint8_t size_class = class_of_size(size);
     bytes_logical_ -= size - size_of_class(size_class);
+    if (watched && slot.place) chunks_.prefetch(slot.place, size);
+    if (watched && !slot.place && !record.tombstone()) cache_budget_.on_previous_missed(size, options_.cache_bytes_max);
+    if (slot.history_count == 0) compaction_.mark(id);
     history_.push(slot.history, slot.history_count,
                   OlderRevision::make(slot.main(), slot.tombstone(), slot.sub, size_class));
     ++history_revisions_;
@@ -243,23 +251,25 @@ void KeyspaceImpl::write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, c
   }
   event.record = record;
   const Place place = append_to_tail(id, event.record);
+  if (!place && !txn.out.events_omitted) event.record.key = slots_.key(slot).join(deferred_.event_keys.emplace_front());
+  if (place && watched) chunks_.use(place);  // the next update will need it as the previous value
 
   slot.mod = static_cast<uint64_t>(record.position.main) << 1 | static_cast<uint64_t>(record.tombstone());
   slot.sub = static_cast<uint32_t>(record.position.sub);
   slot.value_size = static_cast<uint32_t>(record.value.size());
   if (!record.tombstone()) {
-    slot.create = record.create;
+    slots_.set_create(slot, record.create);
     slot.version = record.version < kVersionInRecord ? static_cast<uint32_t>(record.version) : kVersionInRecord;
     versions_in_records_ = versions_in_records_ || slot.version == kVersionInRecord;
   }
   set_place(slot, place);
   bytes_logical_ += logical_size(slot);
-  if (fresh) {
-    tree_.insert(record.key, id, true, record.position.main);
-  } else {
-    tree_.touch(path, !record.tombstone(), record.position.main);
+  if (!was_live || record.tombstone()) {
+    const KeyTree::Location& location = tree_.locate(record.key);
+    CHECK(location.id == id, "a live key is missing from the index");
+    tree_.touch(location.path, !record.tombstone(), record.position.main);
   }
-  if (slot.lease != record.lease) {
+  if (slots_.lease(slot) != record.lease) {
     detach(id);
     attach(id, record.lease);
   }
@@ -270,19 +280,22 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
   ++counters_.puts_total;
   counters_.put_bytes_total += r.key.size() + r.value.size();
   out.revision = txn.main;
-  KeyTree::Path path;
-  bool found = tree_.find(r.key, path);
-  SlotId id = found ? path.leaf->id(path.position) : slots_.allocate(r.key);
+  SlotId id = find(r.key);
+  const bool found = id != kNoSlot;
+  if (!found) {
+    id = tree_.insert(r.key);
+    lookups_.add(r.key, id);
+  }
   Slot& slot = slots_[id];
   bool exists = found && !slot.tombstone();
 
   KeyRecord record;
   record.position = {txn.main, txn.sub};
-  record.create = exists ? slot.create : txn.main;
+  record.create = exists ? slots_.create(slot) : txn.main;
   record.version = exists ? int64_t{slot.version} + 1 : 1;
   record.key = r.key;
   record.value = r.value;
-  record.lease = r.ignore_lease && exists ? slot.lease : r.lease;
+  record.lease = r.ignore_lease && exists ? slots_.lease(slot) : r.lease;
   Bytes old_bytes;  // the old value may lie in a cached record that nobody else keeps
   if (exists && (r.prev_kv || r.ignore_value || slot.version == kVersionInRecord)) {
     if (r.prev_kv) {
@@ -301,15 +314,13 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
       if (r.ignore_value) record.value = old.value;
     }
   }
-  write(txn, path, id, !found, record);
+  write(txn, id, !found, record);
   if (slot.limited || r.keep_versions) limit_history(slot, r.keep_versions);
 }
 
 void KeyspaceImpl::remove(Txn& txn, SlotId id) {
-  KeyTree::Path path;
-  bool found = tree_.find(slots_.key(id), path);
-  CHECK(found, "a live key is missing from the index");
-  write(txn, path, id, false, tombstone_record({txn.main, txn.sub}, slots_.key(id)));
+  KeyBuffer buffer;
+  write(txn, id, false, tombstone_record({txn.main, txn.sub}, slots_.key(id).join(buffer)));
   if (slots_[id].limited) limit_history(slots_[id], 0);
 }
 
@@ -337,7 +348,7 @@ bool KeyspaceImpl::run_delete(Txn& txn, const DeleteRangeRequest& r, size_t keys
   }
   CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
   if (!whole) {
-    running_next_ = slots_.key(ids.back());
+    running_next_ = slots_.key(ids.back()).to_string();
     running_next_.push_back('\0');
   }
   out.deleted += static_cast<int64_t>(ids.size());
@@ -376,8 +387,7 @@ void KeyspaceImpl::run_txn(Txn& txn, const TxnRequest& request, const Path& path
     } else if (const auto* range = as<RangeRequest>(op)) {
       auto& range_out = result.emplace<RangeResult>();
       if (range->revision > 0) {
-        range_out = std::move(txn.old_reads.front());
-        txn.old_reads.pop_front();
+        range_out = std::move(txn.old_reads[txn.next_old_read++]);
       } else {
         range_out = run_range(txn, *range);
       }
@@ -423,7 +433,9 @@ int64_t KeyspaceImpl::nth_newest(const Slot& slot, uint32_t n) const {
 }
 
 void KeyspaceImpl::limit_history(Slot& slot, std::optional<uint16_t> keep) {
-  const HistoryLimit* known = limits_.find(slot.key_view());
+  KeyBuffer buffer;
+  const std::string_view key = slots_.key(slot).join(buffer);
+  const HistoryLimit* known = limits_.find(key);
   if (!known && keep == 0) return;
   HistoryLimit limit = known ? *known : HistoryLimit();
   if (!known && has_more_than(slot, 1, compact_revision_)) limit.since = slot.main();
@@ -434,8 +446,8 @@ void KeyspaceImpl::limit_history(Slot& slot, std::optional<uint16_t> keep) {
     ++floors_raised_;
   }
   if (known && *known == limit) return;
-  limits_.set(slot.key_view(), limit);
-  side_.set(SideKind::kHistoryLimit, slot.key_view(), encode_history_limit(limit), {applied_.value, slot.sub});
+  limits_.set(key, limit);
+  side_.set(SideKind::kHistoryLimit, key, encode_history_limit(limit), {applied_.value, slot.sub});
 }
 
 void KeyspaceImpl::remove_ended_limits() {
@@ -463,30 +475,17 @@ Status KeyspaceImpl::run_compact(const CompactRequest& r) {
 }
 
 void KeyspaceImpl::attach(SlotId id, int64_t lease_id) {
-  Slot& slot = slots_[id];
-  slot.lease = lease_id;
   if (lease_id == 0) return;
   Lease& lease = leases_[lease_id];
-  slot.lease_previous = kNoSlot;
-  slot.lease_next = lease.first;
-  if (lease.first != kNoSlot) slots_[lease.first].lease_previous = id;
-  lease.first = id;
+  slots_.attach(id, lease_id, lease.first);
   ++lease.keys;
 }
 
 void KeyspaceImpl::detach(SlotId id) {
-  Slot& slot = slots_[id];
-  if (slot.lease == 0) return;
-  Lease& lease = leases_[slot.lease];
-  if (slot.lease_previous != kNoSlot) {
-    slots_[slot.lease_previous].lease_next = slot.lease_next;
-  } else {
-    lease.first = slot.lease_next;
-  }
-  if (slot.lease_next != kNoSlot) slots_[slot.lease_next].lease_previous = slot.lease_previous;
+  if (!slots_[id].leased) return;
+  Lease& lease = leases_[slots_.lease(slots_[id])];
+  slots_.detach(id, lease.first);
   --lease.keys;
-  slot.lease = 0;
-  slot.lease_next = slot.lease_previous = kNoSlot;
 }
 
 void KeyspaceImpl::store_lease(int64_t id, const Lease& lease, SidePosition position) {
@@ -513,9 +512,10 @@ Status KeyspaceImpl::start_revoke(const LeaseRevokeRequest& r) {
   running_slots_.clear();
   running_at_ = 0;
   running_slots_.reserve(it->second.keys);
-  for (SlotId id = it->second.first; id != kNoSlot; id = slots_[id].lease_next) running_slots_.push_back(id);
+  for (SlotId id = it->second.first; id != kNoSlot; id = slots_.next_of_lease(id)) running_slots_.push_back(id);
+  KeyBuffer buffer;
   std::sort(running_slots_.begin(), running_slots_.end(),
-            [&](SlotId a, SlotId b) { return slots_.key(a) < slots_.key(b); });
+            [&](SlotId a, SlotId b) { return slots_.key(a).compare(slots_.key(b).join(buffer)) < 0; });
   return {};
 }
 
@@ -554,6 +554,7 @@ bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdR
     out.events_omitted = false;
     running_sub_ = 0;
     deferred_.entry_bytes = 0;
+    deferred_.event_keys.clear();
   }
   CHECK(applied == applied_, "the previous entry is only partly applied");
   Txn txn{values, out, revision_ + 1, running_sub_};

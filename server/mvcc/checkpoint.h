@@ -16,20 +16,24 @@
 
 namespace fairlead::mvcc {
 
+struct FrozenKeys;
+struct StoredKey;
+
 // The unflushed tail, frozen at one applied index. A worker has it to itself while the loop goes on.
 struct FrozenTail {
   struct Ref {
     Position position;
     Bytes record;  // encoded key record; many share one chunk
+    std::string_view following = {};  // further records of that chunk; use for_each_record() to read them
   };
   std::vector<Ref> records;  // in position order, without those already dead
   // The tombstones of a large delete are encoded only when they are written, from the keys in the index.
   struct Tombstones {
     Position first;                 // the others follow without a gap
-    std::vector<const char*> keys;  // as Slot::key
+    std::vector<const StoredKey*> keys;
   };
   std::vector<Tombstones> tombstones;  // in position order
-  std::shared_ptr<const void> index;   // owns their keys
+  std::shared_ptr<const FrozenKeys> index;  // owns their keys
   struct Side {
     SidePosition position;  // no record of the block lies behind it
     std::string records;    // a block of them, encoded; empty: all were replaced or erased since
@@ -39,7 +43,7 @@ struct FrozenTail {
   std::vector<SidePosition> dead_side;  // flushed side records that died since; in any order
   int64_t revision = 1;
   int64_t compact_revision = -1;  // -1 = never compacted
-  size_t bytes = 0;               // encoded size of records and side
+  size_t bytes = 0;               // encoded size of records and side, with up to 15 bytes of padding per record
 };
 // Visits the encoded key records and tombstones in position order, up to the first error.
 Status for_each_record(const FrozenTail& tail, const std::function<Status(Position, std::string_view record)>& visit);

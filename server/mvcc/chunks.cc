@@ -23,7 +23,7 @@ uint32_t Chunks::open_chunk(size_t capacity) {
 }
 
 char* Chunks::reserve(uint32_t& open, std::deque<uint32_t>& queue, size_t& total, size_t size, uint32_t& chunk) {
-  size_t need = (kHeader + size + kAlign - 1) / kAlign * kAlign;
+  size_t need = entry_size(size);
   bool own = size > kLargeRecord;
   if (own || open == 0 || kChunkSize - chunks_[open].used < need) {
     chunk = open_chunk(own ? need : kChunkSize);
@@ -49,7 +49,7 @@ Place Chunks::add(SlotId slot, const KeyRecord& record) {
   uint32_t chunk;
   char* at = reserve(open_tail_, tail_, tail_bytes_, size, chunk);
   CHECK(at, "too many records await a checkpoint");
-  tail_used_bytes_ += (kHeader + size + kAlign - 1) / kAlign * kAlign;
+  tail_used_bytes_ += entry_size(size);
   store_fixed(at, slot);
   store_fixed(at + 4, static_cast<uint32_t>(size));
   store_key_record(at + kHeader, record);
@@ -72,7 +72,19 @@ std::string_view Chunks::bytes(Place place) const {
   return {at + kHeader, load_fixed<uint32_t>(at + 4) & ~kUsedBit};
 }
 
-SlotId Chunks::slot(Place place) const { return load_fixed<SlotId>(entry(place)); }
+std::string_view Chunks::entries_after(Place first, Place last) const {
+  return {entry(first) + entry_size(bytes(first).size()), entry(last) + entry_size(bytes(last).size())};
+}
+
+// Takes the size from the record, because use() may write to the header concurrently.
+std::string_view Chunks::take_record(std::string_view& entries) {
+  Reader in(entries.substr(kHeader));
+  in.fixed<uint32_t>();  // the checksum
+  in.lengthed();
+  const std::string_view record(entries.data() + kHeader, in.position());
+  entries.remove_prefix(entry_size(record.size()));
+  return record;
+}
 
 void Chunks::use(Place place) const {
   char* at = entry(place) + 4;

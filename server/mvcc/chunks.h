@@ -12,6 +12,7 @@
 // others become cold. This is CLOCK over a log: no list, no per-entry allocation.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <string_view>
 #include <vector>
@@ -39,8 +40,16 @@ class Chunks {
   KeyRecord record(Place place) const { return trusted_key_record(bytes(place)); }
   const Bytes& chunk(Place place) const { return chunks_[place >> kOffsetBits].bytes; }  // what keeps the record
   void use(Place place) const;  // marks it for the next eviction; the mark is beside the record, not in it
-  void prefetch(Place place) const { __builtin_prefetch(entry(place)); }
-  SlotId slot(Place place) const;
+  void prefetch(Place place, size_t bytes = 1) const {
+    constexpr size_t kBytesMax = 1024;  // the processor detects longer sequential reads itself
+    for (size_t at = 0; at < std::min(bytes, kBytesMax); at += kCacheLineBytes) __builtin_prefetch(entry(place) + at);
+  }
+
+  static bool same_chunk(Place a, Place b) { return a >> kOffsetBits == b >> kOffsetBits; }
+  // The records of one chunk after `first`, up to and including `last`, with their headers and padding.
+  std::string_view entries_after(Place first, Place last) const;
+  // Removes the first record from such a view and returns it. Any thread may call this.
+  static std::string_view take_record(std::string_view& entries);
 
   // Closes the open tail chunk. Returns a mark for flushed().
   uint64_t seal();
@@ -56,7 +65,7 @@ class Chunks {
   // Returns the last position of an evicted former tail chunk ({} otherwise); false when there is nothing to evict.
   enum class Fate : uint8_t { kGarbage, kDrop, kKeep };
   template <typename Decide, typename Moved>
-  bool evict(Position& last, Decide&& decide, Moved&& moved);
+  bool evict(const SlotTable& slots, Position& last, Decide&& decide, Moved&& moved);
 
  private:
   static constexpr int kOffsetBits = 14;  // in units of kAlign
@@ -72,6 +81,7 @@ class Chunks {
   };
   uint32_t open_chunk(size_t capacity);  // kChunksMax when ids ran out
   char* reserve(uint32_t& open, std::deque<uint32_t>& queue, size_t& total, size_t size, uint32_t& chunk);
+  static size_t entry_size(size_t record_size) { return (kHeader + record_size + kAlign - 1) / kAlign * kAlign; }
   static Place place_of(uint32_t chunk, size_t offset) {
     return chunk << kOffsetBits | static_cast<uint32_t>(offset / kAlign);
   }
@@ -92,7 +102,7 @@ class Chunks {
 };
 
 template <typename Decide, typename Moved>
-bool Chunks::evict(Position& last, Decide&& decide, Moved&& moved) {
+bool Chunks::evict(const SlotTable& slots, Position& last, Decide&& decide, Moved&& moved) {
   if (cache_.empty()) return false;
   uint32_t id = cache_.front();
   cache_.pop_front();
@@ -101,6 +111,13 @@ bool Chunks::evict(Position& last, Decide&& decide, Moved&& moved) {
   chunks_[id] = {};
   cache_bytes_ -= chunk.bytes.block_size();
   last = chunk.last;
+  // A first pass overlaps the cache misses on the slots.
+  for (size_t offset = 0; offset < chunk.used;) {
+    slots.prefetch(load_fixed<SlotId>(chunk.base + offset));
+    const size_t size = entry_size(load_fixed<uint32_t>(chunk.base + offset + 4) & ~kUsedBit);
+    __builtin_prefetch(chunk.base + std::min(chunk.used, offset + 8 * size));  // neighbors often have the same size
+    offset += size;
+  }
   for (size_t offset = 0; offset < chunk.used;) {
     const char* at = chunk.base + offset;
     auto slot = load_fixed<uint32_t>(at);
@@ -112,7 +129,7 @@ bool Chunks::evict(Position& last, Decide&& decide, Moved&& moved) {
     } else if (fate == Fate::kDrop) {
       moved(slot, 0);
     }
-    offset += (kHeader + size + kAlign - 1) / kAlign * kAlign;
+    offset += entry_size(size);
   }
   free_ids_.push_back(id);
   return true;

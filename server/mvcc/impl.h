@@ -11,14 +11,17 @@
 #pragma once
 
 #include <deque>
+#include <forward_list>
 #include <limits>
 #include <map>
 #include <set>
 
+#include "server/mvcc/cache_budget.h"
 #include "server/mvcc/chunks.h"
 #include "server/mvcc/compaction_walk.h"
 #include "server/mvcc/history_limits.h"
 #include "server/mvcc/keyspace.h"
+#include "server/mvcc/lookup_cache.h"
 #include "server/mvcc/tree.h"
 
 namespace fairlead::mvcc {
@@ -105,7 +108,9 @@ class KeyspaceImpl {
   bool trim_histories(size_t revisions);
   bool trim_cache(size_t chunks);
   void cache(Position position, const ColdRecords::Entry& entry);
-  bool cache_has_room() const { return chunks_.cache_bytes() + Chunks::kChunkSize <= options_.cache_bytes_max; }
+  bool cache_has_room() const {
+    return chunks_.cache_bytes() + Chunks::kChunkSize <= cache_budget_.bytes(options_.cache_bytes_max);
+  }
   FrozenTail freeze();
   void flushed();
   void thaw(FrozenTail tail);
@@ -142,9 +147,11 @@ class KeyspaceImpl {
     size_t frozen_bytes = 0;      // the part of it in the open checkpoint
     int64_t frozen_revision = 0;  // of the last one there; while it is not 0, no key may be freed
     std::string scratch;
+    std::forward_list<KeyBuffer> event_keys;  // for the events of the current entry
+    mutable KeyBuffer scan_key{};             // for tail_record()
   };
   const TailEntry* tail_entry(Position position) const;
-  KeyRecord tail_record(const TailEntry& entry) const;
+  KeyRecord tail_record(const TailEntry& entry) const;  // its key is valid until the next call
   Place append_to_tail(SlotId id, KeyRecord& record);
   struct Txn {  // one entry while it is applied
     const ColdRecords& values;
@@ -153,12 +160,13 @@ class KeyspaceImpl {
     uint32_t sub = 0;
     // Ranges at a given revision are read before the first change: what a change replaces, the index no longer
     // describes.
-    std::deque<RangeResult> old_reads = {};
+    std::vector<RangeResult> old_reads = {};
+    size_t next_old_read = 0;
     bool changed() const { return sub > 0; }
   };
 
   // apply.cc
-  using Path = std::vector<bool>;
+  using Path = std::string;  // whether each txn succeeded; unlike a vector, a short string does not allocate
   void evaluate(const TxnRequest& request, const ColdRecords& values, std::vector<Position>& missing, Path& path) const;
   bool holds(const Compare& compare, const ColdRecords& values, std::vector<Position>& missing) const;
   Status check_put(const PutRequest& request) const;
@@ -173,7 +181,7 @@ class KeyspaceImpl {
   RangeResult run_range(const Txn& txn, const RangeRequest& request) const;
   void read_old(Txn& txn, const TxnRequest& request, const Path& path, size_t& at) const;
   void run_txn(Txn& txn, const TxnRequest& request, const Path& path, size_t& at, TxnResult& out);
-  void write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, const KeyRecord& record);
+  void write(Txn& txn, SlotId id, bool fresh, const KeyRecord& record);
   void remove(Txn& txn, SlotId id);
   Status run_compact(const CompactRequest& request);
   Status run_grant(const LeaseGrantRequest& request, Index applied);
@@ -194,7 +202,7 @@ class KeyspaceImpl {
   // True when the key is visible at the revision; appends it to the reading, or what it lacks.
   bool read_key(SlotId id, int64_t revision, Reading& reading) const;
   void read_newest(SlotId id, Reading& reading) const;
-  std::string_view copy_key(std::string_view key, Reading& reading) const;
+  std::string_view copy_key(const KeyParts& key, Reading& reading) const;
   Status range_at(const RangeRequest& request, const ColdRecords& values, RangeResult& out,
                   std::vector<Position>& missing) const;
   template <typename Visit>
@@ -216,7 +224,9 @@ class KeyspaceImpl {
   void drop_place(Slot& slot);
   void set_place(Slot& slot, Place place);
   static bool dies(int64_t main, bool tombstone, int64_t next_main, int64_t target);
-  uint64_t logical_size(const Slot& slot) const { return slot.key_view().size() + slot.value_size + kRevisionOverhead; }
+  uint64_t logical_size(const Slot& slot) const {
+    return slots_.key(slot).size() + slot.value_size + kRevisionOverhead;
+  }
 
   // apply.cc, history limits
   // After the key's newest record is written. Without `keep` its limit stays.
@@ -230,7 +240,9 @@ class KeyspaceImpl {
   SlotTable slots_;
   HistoryPool history_;
   KeyTree tree_{&slots_};
+  mutable LookupCache lookups_{&slots_};
   Chunks chunks_;
+  CacheBudget cache_budget_{options_.cache_bytes_initial};
   std::deque<TailEntry> tail_;
   Deferred deferred_;
   Position memory_from_{2, 0};

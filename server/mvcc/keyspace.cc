@@ -29,6 +29,7 @@ bool Keyspace::apply_some(const Command& command, Index applied, const ColdRecor
 void Keyspace::skip_revision() { ++impl_->revision_; }
 bool Keyspace::applying() const { return impl_->running_; }
 std::optional<KeyRecord> Keyspace::event_prev(const Event& event) const {
+  impl_->cache_budget_.on_previous_read(impl_->revision_);
   if (!event.prev_place) return std::nullopt;
   return impl_->chunks_.record(event.prev_place);
 }
@@ -82,7 +83,8 @@ uint64_t Keyspace::checkpoint_memory() const {
 
 FrozenTail Keyspace::freeze() {
   FrozenTail tail = impl_->freeze();
-  if (!tail.tombstones.empty()) tail.index = impl_;
+  if (!tail.tombstones.empty())
+    tail.index = std::make_shared<FrozenKeys>(FrozenKeys{impl_, impl_->slots_.keys().directory()});
   return tail;
 }
 void Keyspace::flushed() { impl_->flushed(); }
@@ -126,8 +128,8 @@ std::vector<std::string> Keyspace::lease_keys(int64_t id) const {
   std::vector<std::string> keys;
   auto it = impl_->leases_.find(id);
   if (it == impl_->leases_.end()) return keys;
-  for (SlotId slot = it->second.first; slot != kNoSlot; slot = impl_->slots_[slot].lease_next) {
-    keys.emplace_back(impl_->slots_.key(slot));
+  for (SlotId slot = it->second.first; slot != kNoSlot; slot = impl_->slots_.next_of_lease(slot)) {
+    keys.push_back(impl_->slots_.key(slot).to_string());
   }
   std::sort(keys.begin(), keys.end());
   return keys;
@@ -137,8 +139,9 @@ void Keyspace::for_each_lease_key(int64_t id, const std::function<bool(std::stri
   CHECK(!unloaded());
   auto it = impl_->leases_.find(id);
   if (it == impl_->leases_.end()) return;
-  for (SlotId slot = it->second.first; slot != kNoSlot; slot = impl_->slots_[slot].lease_next) {
-    if (!visit(impl_->slots_.key(slot))) return;
+  for (SlotId slot = it->second.first; slot != kNoSlot; slot = impl_->slots_.next_of_lease(slot)) {
+    KeyBuffer buffer;
+    if (!visit(impl_->slots_.key(slot).join(buffer))) return;
   }
 }
 
@@ -168,7 +171,8 @@ Position Keyspace::next_memory_position(Position from) const {
 }
 
 std::optional<KeyRecord> Keyspace::memory_record(std::string_view key, Position position) const {
-  if (const auto* entry = impl_->tail_entry(position)) return impl_->tail_record(*entry);
+  if (const auto* entry = impl_->tail_entry(position))
+    return entry->deferred ? tombstone_record(position, key) : impl_->chunks_.record(entry->place);
   SlotId id = impl_->find(key);
   if (id == kNoSlot || impl_->slots_[id].position() != position) return std::nullopt;
   Place place = impl_->slots_[id].place;
@@ -198,6 +202,7 @@ std::vector<Position> Keyspace::revisions_of(std::string_view key, Position from
 }
 
 std::optional<Position> Keyspace::previous(std::string_view key, Position position) const {
+  impl_->cache_budget_.on_previous_read(impl_->revision_);
   if (position.main <= impl_->compact_revision_) return std::nullopt;
   if (impl_->limits_.floor_above(key, {}, position.main - 1) != 0) return std::nullopt;
   SlotId id = impl_->find(key);

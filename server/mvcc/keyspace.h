@@ -39,6 +39,7 @@ namespace fairlead::mvcc {
 struct KeyspaceOptions {
   size_t cache_bytes_max = size_t{64} << 20;  // durable records kept in memory; the unflushed tail comes on top
   size_t tombstone_bytes_max = 1 << 20;       // further tombstones of an entry are encoded only by the checkpoint
+  size_t cache_bytes_initial = SIZE_MAX;      // the cache exceeds this only for prev_kv watchers (cache_budget.h)
 };
 
 struct KeyspaceStats {
@@ -51,7 +52,7 @@ struct KeyspaceStats {
   uint64_t bytes_cached = 0;  // chunks in memory, tail included
   uint64_t bytes_index = 0;   // slots, tree, history, without the keys themselves
   uint64_t bytes_history = 0;  // the part of bytes_index for older revisions
-  uint64_t bytes_keys = 0;
+  uint64_t bytes_keys = 0;     // after prefix compression
   uint64_t leases = 0;
   uint64_t deaths_unwritten = 0;  // flushed records that died since the last freeze()
   uint64_t keys_limited = 0;      // entries of HistoryLimits
@@ -167,7 +168,7 @@ class Keyspace {
   std::optional<LeaseInfo> lease(int64_t id) const;
   std::vector<LeaseInfo> leases() const;                  // by id
   std::vector<std::string> lease_keys(int64_t id) const;  // sorted
-  // In no particular order, until `visit` returns false.
+  // In no particular order, until `visit` returns false. The key is valid only during that call.
   void for_each_lease_key(int64_t id, const std::function<bool(std::string_view key)>& visit) const;
 
   // Node's own side state (members, alarms...). Position rule: (applied index of its entry, 0, 1, 2...).
@@ -178,7 +179,7 @@ class Keyspace {
   // All records from this position on are in memory (and none before it is promised to be).
   Position history_in_memory_from() const;
   // Visits records in memory from `from` on, in order, at most `records_max`; returns where to go on: {revision()+1, 0}
-  // when all were seen. `visit` gets the encoded record's fields; its views live as Event's do.
+  // when all were seen. `visit` gets the encoded record's fields; the key is valid only during that call.
   template <typename Visit>
   Position scan_memory(Position from, size_t records_max, Visit&& visit) const {
     for (; records_max > 0; --records_max) {
@@ -189,7 +190,7 @@ class Keyspace {
     }
     return next_memory_position(from);
   }
-  // The record at this position if it is in memory.
+  // The record at this position if it is in memory. It may point into `key`.
   std::optional<KeyRecord> memory_record(std::string_view key, Position position) const;
   // About the size of the key's record at this position.
   size_t record_bytes(std::string_view key, Position position) const;

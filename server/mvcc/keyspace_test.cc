@@ -457,7 +457,13 @@ TEST(Checkpoint, WhatDiesWhileItIsWrittenIsNamedByTheNextOne) {
   s.apply(put("a", "1"));
   s.apply(put("a", "2"));
   FrozenTail tail = s.keyspace.freeze();
-  EXPECT_EQ(tail.records.size(), 2u);
+  EXPECT_EQ(tail.records.size(), 1u) << "one run of records";
+  std::string values;
+  (void)for_each_record(tail, [&](Position, std::string_view record) {
+    values += trusted_key_record(record).value;
+    return Status();
+  });
+  EXPECT_EQ(values, "12");
   s.apply(CompactRequest{3});
   while (s.keyspace.compact_slice(10)) {
   }

@@ -25,6 +25,8 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
   for (size_t i = 0; i < revisions.size(); ++i) {
     if (revisions[i].position.main > impl.revision_) s.error = "a key's revision is newer than the store's";
     if (revisions[i].position.main < 1) s.error = "a stored version of a key has no revision";
+    if (revisions[i].create < 0 || std::max(revisions[i].create, revisions[i].position.main) > kRevisionMax)
+      s.error = "a key's revision is out of range";
     if (i > 0 && revisions[i].position <= revisions[i - 1].position) s.error = "a key's revisions are not in order";
   }
   if (!s.error.empty()) return;
@@ -36,7 +38,7 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
     int64_t next = i + 1 < revisions.size() ? revisions[i + 1].position.main : kNewest;
     return KeyspaceImpl::dies(revisions[i].position.main, revisions[i].tombstone(), next, target);
   };
-  SlotId id = dead(revisions.size() - 1) ? kNoSlot : impl.slots_.allocate(key);
+  SlotId id = dead(revisions.size() - 1) ? kNoSlot : s.builder.add(key, !newest.tombstone(), newest.position.main);
   int64_t generation = 0;  // create revision of the generation that the newest tombstone ends
   for (size_t i = 0; i < revisions.size(); ++i) {
     const RecordMeta& r = revisions[i];
@@ -57,12 +59,12 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
   Slot& slot = impl.slots_[id];
   slot.mod = static_cast<uint64_t>(newest.position.main) << 1 | static_cast<uint64_t>(newest.tombstone());
   slot.sub = static_cast<uint32_t>(newest.position.sub);
-  slot.create = newest.tombstone() ? generation : newest.create;
+  impl.slots_.set_create(slot, generation);
   slot.version = newest.version < kVersionInRecord ? static_cast<uint32_t>(newest.version) : kVersionInRecord;
   impl.versions_in_records_ = impl.versions_in_records_ || slot.version == kVersionInRecord;
   slot.value_size = newest.value_size;
   impl.bytes_logical_ += impl.logical_size(slot);
-  s.builder.add(key, id, !newest.tombstone(), newest.position.main);
+  if (slot.history_count > 0 || slot.tombstone()) impl.compaction_.mark(id);
   if (!newest.tombstone()) impl.attach(id, newest.lease);
 }
 

@@ -184,14 +184,28 @@ int main(int argc, char** argv) {
   double heap = static_cast<double>(heap_bytes() - before) - static_cast<double>(s.bytes_cached);
   std::printf("%-58s %9.1f B\n", "index: slots, tree, history, a key",
               static_cast<double>(s.bytes_index) / static_cast<double>(n));
-  std::printf("%-58s %9.1f B\n", "heap beside key and cache, a key",
-              (heap - static_cast<double>(s.bytes_keys)) / static_cast<double>(n));
+  std::printf("%-58s %9.1f B\n", "heap without the value cache, a key", heap / static_cast<double>(n));
 
   std::shuffle(order.begin(), order.end(), rng);
   report("put again, 256 B, random order, flush each 100k", n, [&] {
     for (size_t i = 0; i < n; ++i) {
       put_one(order[i]);
       if (i % 100'000 == 99'999) flush();
+    }
+  });
+  std::shuffle(order.begin(), order.end(), rng);
+  std::vector<std::string> lookups;
+  for (uint32_t i : order) lookups.push_back(keys[i]);
+  report("lookup of one key, random order", n, [&] {
+    for (const std::string& key : lookups) keyspace.count(key, {});
+  });
+  report("Kubernetes' update: compare, put, else get", n / 10, [&] {
+    for (size_t i = 0; i < n / 10; ++i) {
+      const std::string_view key = lookups[i];
+      const Command command = TxnRequest{{{CompareResult::kGreater, CompareTarget::kMod, key, {}, 0, {}}},
+                                         {{PutRequest{key, value}}},
+                                         {{RangeRequest{key, {}}}}};
+      if (keyspace.needs(command).empty()) keyspace.apply(command, Index{++applied}, {}, result);
     }
   });
   std::shuffle(order.begin(), order.end(), rng);

@@ -11,8 +11,11 @@ bool never(uint32_t, int64_t) { return false; }
 }  // namespace
 
 SlotId KeyspaceImpl::find(std::string_view key) const {
-  KeyTree::Path path;
-  return tree_.find(key, path) ? path.leaf->id(path.position) : kNoSlot;
+  SlotId id = lookups_.find(key);
+  if (id != kNoSlot) return id;
+  id = tree_.locate(key).id;
+  if (id != kNoSlot) lookups_.add(key, id);
+  return id;
 }
 
 const KeyspaceImpl::TailEntry* KeyspaceImpl::tail_entry(Position position) const {
@@ -22,7 +25,8 @@ const KeyspaceImpl::TailEntry* KeyspaceImpl::tail_entry(Position position) const
 }
 
 KeyRecord KeyspaceImpl::tail_record(const TailEntry& entry) const {
-  return entry.deferred ? tombstone_record(entry.position(), slots_.key(entry.place - 1)) : chunks_.record(entry.place);
+  if (!entry.deferred) return chunks_.record(entry.place);
+  return tombstone_record(entry.position(), slots_.key(entry.place - 1).join(deferred_.scan_key));
 }
 
 Place KeyspaceImpl::memory_place(Position position) const {
@@ -58,7 +62,7 @@ bool KeyspaceImpl::record_at(Position position, const ColdRecords& values, KeyRe
   return true;
 }
 
-std::string_view KeyspaceImpl::copy_key(std::string_view key, Reading& reading) const {
+std::string_view KeyspaceImpl::copy_key(const KeyParts& key, Reading& reading) const {
   if (key.size() > reading.key_block_left) {
     size_t size = std::max(kKeyBlock, key.size());
     BytesBuilder builder(size);
@@ -66,7 +70,7 @@ std::string_view KeyspaceImpl::copy_key(std::string_view key, Reading& reading) 
     reading.key_block_left = size;
     reading.out->holds.push_back(std::move(builder).finish(size));
   }
-  std::memcpy(reading.key_block, key.data(), key.size());
+  std::copy(key.suffix.begin(), key.suffix.end(), std::copy(key.prefix.begin(), key.prefix.end(), reading.key_block));
   std::string_view copy(reading.key_block, key.size());
   reading.key_block += key.size();
   reading.key_block_left -= key.size();
@@ -99,23 +103,23 @@ void KeyspaceImpl::read_newest(SlotId id, Reading& reading) const {
     const Bytes* bytes = nullptr;
     if (!newest_record(slot, reading.values, record, &bytes)) {
       reading.missing.push_back(slot.position());
-      reading.bytes += slot.key_view().size() + slot.value_size;
+      reading.bytes += slots_.key(slot).size() + slot.value_size;
       ++reading.missing_newest;
-      reading.missing_newest_bytes += slot.key_view().size() + slot.value_size;
+      reading.missing_newest_bytes += slots_.key(slot).size() + slot.value_size;
     } else {
       if (slot.place) chunks_.use(slot.place);
       take(reading, record, *bytes);
     }
     return;
   }
-  reading.bytes += slot.key_view().size();
+  reading.bytes += slots_.key(slot).size();
   if (!reading.out) return;
-  reading.out->items.push_back({copy_key(slot.key_view(), reading),
+  reading.out->items.push_back({copy_key(slots_.key(slot), reading),
                                 {},
-                                slot.create,
+                                slots_.create(slot),
                                 slot.main(),
                                 slot.version,
-                                reading.values_wanted ? slot.lease : 0});
+                                reading.values_wanted ? slots_.lease(slot) : 0});
 }
 
 // The revision of the key that is newest at `revision`; nothing if it was deleted or not there.
@@ -136,7 +140,7 @@ uint64_t KeyspaceImpl::logical_size_at(const Slot& slot, Position position) cons
   return it == older.end() ? logical_size(slot) : size_of_class(it->size_class());
 }
 
-// The fields of a key at a revision, for compares. Nothing when it does not exist there; when its record is needed and
+// What compares need of a key at a revision. Nothing when it does not exist there; when its record is needed and
 // not at hand, `missing` says so and the result is empty, too.
 std::optional<KeyValue> KeyspaceImpl::value_at(const Slot& slot, int64_t revision, bool value_wanted,
                                                const ColdRecords& values, std::vector<Position>& missing) const {
@@ -146,7 +150,7 @@ std::optional<KeyValue> KeyspaceImpl::value_at(const Slot& slot, int64_t revisio
   const Bytes* bytes = nullptr;
   bool newest = slot.position() == *position;
   if (newest && slot.version != kVersionInRecord && (!value_wanted || slot.value_size == 0)) {
-    return KeyValue{slot.key_view(), {}, slot.create, slot.main(), slot.version, slot.lease};
+    return KeyValue{{}, {}, slots_.create(slot), slot.main(), slot.version, slots_.lease(slot)};
   }
   if (newest ? newest_record(slot, values, record, &bytes) : record_at(*position, values, record, &bytes)) {
     return KeyValue{record.key, record.value, record.create, record.position.main, record.version, record.lease};
@@ -179,6 +183,8 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
   Collected result;
   if (interval.kind == Interval::Kind::kOne) {
     SlotId id = find(interval.from);
+    if (id != kNoSlot && reading.values_wanted && slots_[id].place)
+      chunks_.prefetch(slots_[id].place, logical_size(slots_[id]));
     result.keys = id != kNoSlot && keys_max > 0 && read_key(id, revision, reading);
     return result;
   }
@@ -193,7 +199,9 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
              [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t end, int64_t) {
                // Slots and records lie anywhere in memory: the cache misses of a leaf overlap this way.
                const auto ahead = static_cast<uint32_t>(begin + std::min<size_t>(end - begin, keys_max - result.keys));
-               for (uint32_t i = begin; i < ahead; ++i) __builtin_prefetch(&slots_[leaf.id(i)]);
+               for (uint32_t i = begin; i < ahead; ++i) slots_.prefetch(leaf.id(i));
+               for (uint32_t i = begin; i < ahead && !reading.values_wanted; ++i)
+                 __builtin_prefetch(slots_.key(leaf.id(i)).prefix.data());
                for (uint32_t i = begin; i < ahead && reading.values_wanted; ++i)
                  if (Place place = slots_[leaf.id(i)].place) chunks_.prefetch(place);
                for (uint32_t i = begin; i < end; ++i) {
@@ -202,7 +210,7 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
                  result.keys += read_key(leaf.id(i), revision, reading);
                  if (result.keys >= keys_max || visited >= visit_max || reading.bytes >= bytes_max) {
                    result.end = false;
-                   result.next = slots_.key(leaf.id(i));
+                   result.next = slots_.key(leaf.id(i)).to_string();
                    result.next.push_back('\0');
                    return false;
                  }
@@ -240,12 +248,13 @@ Collected KeyspaceImpl::count_some(const Interval& interval, int64_t revision, s
         return true;
       },
       [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t end, int64_t newest) {
+        for (uint32_t i = begin; i < end && newest > revision; ++i) slots_.prefetch(leaf.id(i));
         for (uint32_t i = begin; i < end; ++i) {
           result.keys += newest <= revision ? leaf.live(i) : position_at(slots_[leaf.id(i)], revision).has_value();
         }
         if (--leaves > 0) return true;
         result.end = false;
-        result.next = slots_.key(leaf.id(end - 1));
+        result.next = slots_.key(leaf.id(end - 1)).to_string();
         result.next.push_back('\0');
         return false;
       });

@@ -142,7 +142,7 @@ class ResponseEstimate {
   uint64_t size_at(const Slot& slot, int64_t revision, bool with_value) const {
     const std::optional<Position> position = index_.position_at(slot, revision);
     if (!position) return 0;
-    if (slot.main() <= revision) return slot.key_view().size() + (with_value ? slot.value_size : 0);
+    if (slot.main() <= revision) return index_.slots_.key(slot).size() + (with_value ? slot.value_size : 0);
     return index_.logical_size_at(slot, *position);
   }
 
@@ -190,7 +190,7 @@ std::vector<Position> CompareScan::scan(const KeyspaceImpl& index, const Compare
     if (slot.tombstone()) return true;
     const std::optional<KeyValue> kv = index.value_at(slot, kNewest, true, values, missing);
     if (kv && missing.empty()) return holds = compare_holds(compare, *kv);
-    if (next_key_.empty()) next_key_ = slot.key_view();
+    if (next_key_.empty()) next_key_ = index.slots_.key(slot).to_string();
     bytes += sizeof(ColdRecords::Entry) + index.logical_size(slot);
     return bytes < kCompareBatchBytes;
   });

@@ -1,44 +1,69 @@
 #include "server/mvcc/slots.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
+#include <cstring>
 #include <new>
 #include <utility>
 
 namespace fairlead::mvcc {
 
 SlotTable::~SlotTable() {
-  for (SlotId id = 0; id < next_; ++id) ::operator delete((*this)[id].key);
+  for (SlotId id = 0; id < next_; ++id)
+    if (KeyStore::is_long((*this)[id].key)) keys_.remove((*this)[id].key);
 }
 
-SlotId SlotTable::allocate(std::string_view key) {
+SlotId SlotTable::allocate(std::string_view key, std::span<const StoredKey> neighbors) {
   SlotId id = free_;
   if (id != kNoSlot) {
-    free_ = (*this)[id].lease_next;
+    free_ = (*this)[id].create_low;
   } else {
     CHECK(next_ < kNoSlot, "too many keys for the index");
-    if (next_ / kBlock == blocks_.size()) blocks_.push_back({std::make_unique<Block>()});
+    if (next_ / kBlock == blocks_.size()) blocks_.push_back(static_cast<Slot*>(arena_.allocate(kBlock * sizeof(Slot))));
     id = next_++;
   }
-  Slot& slot = (*this)[id];
-  slot = Slot{};
-  auto size = static_cast<uint32_t>(key.size());
-  slot.key = static_cast<char*>(::operator new(sizeof(size) + key.size()));
-  std::memcpy(slot.key, &size, sizeof(size));
-  std::memcpy(slot.key + sizeof(size), key.data(), key.size());
+  new (&(*this)[id]) Slot{.key = keys_.add(key, neighbors)};
   ++used_;
-  key_bytes_ += key.size();
   return id;
 }
 
 void SlotTable::free(SlotId id) {
   Slot& slot = (*this)[id];
-  key_bytes_ -= slot.key_view().size();
   --used_;
-  ::operator delete(slot.key);
+  keys_.remove(slot.key);
   slot = Slot{};
-  slot.lease_next = free_;
-  free_ = id;
+  slot.create_low = std::exchange(free_, id);
+}
+
+void SlotTable::set_create(Slot& slot, int64_t revision) {
+  if (slot.leased) {
+    link(slot).create = revision;
+    return;
+  }
+  slot.create_high = static_cast<uint64_t>(revision >> 48);
+  slot.create_middle = static_cast<uint16_t>(revision >> 32);
+  slot.create_low = static_cast<uint32_t>(revision);
+}
+
+void SlotTable::attach(SlotId id, int64_t lease, SlotId& first) {
+  Slot& slot = (*this)[id];
+  const LeaseLink added{create(slot), lease, first, kNoSlot};
+  slot.leased = true;
+  slot.create_low = links_.allocate(1);
+  link(slot) = added;
+  if (first != kNoSlot) link((*this)[first]).previous = id;
+  first = id;
+}
+
+void SlotTable::detach(SlotId id, SlotId& first) {
+  Slot& slot = (*this)[id];
+  const LeaseLink removed = link(slot);
+  (removed.previous == kNoSlot ? first : link((*this)[removed.previous]).next) = removed.next;
+  if (removed.next != kNoSlot) link((*this)[removed.next]).previous = removed.previous;
+  links_.release(slot.create_low, 1);
+  slot.leased = false;
+  set_create(slot, removed.create);
 }
 
 uint8_t class_of_size(uint64_t size) {
@@ -53,94 +78,43 @@ uint64_t size_of_class(uint8_t size_class) {
 }
 
 namespace {
-// 1, 2, 3, 4, 6, 8, 11, 15, 20, ...: each about a third above the one before.
-const std::vector<uint32_t>& capacities() {
-  static const std::vector<uint32_t> list = [] {
-    std::vector<uint32_t> v{1, 2, 3};
-    while (v.back() < 3'000'000'000u) v.push_back(v.back() + std::max(1u, v.back() / 3));
-    return v;
-  }();
-  return list;
-}
-size_t class_index(uint32_t count) {
-  const auto& list = capacities();
-  return static_cast<size_t>(std::lower_bound(list.begin(), list.end(), count) - list.begin());
-}
+// 1, 2, 3, 4, 5, 6, 8, 10, 13, ...: each about a third above the one before.
+constexpr uint32_t next_capacity(uint32_t capacity) { return capacity + std::max(1u, capacity / 3); }
+
+// For each bit width of a count, the first capacity of that width.
+constexpr auto kFirstCapacities = [] {
+  std::array<uint32_t, 33> first{};
+  for (size_t width = 1; width < first.size(); ++width)
+    while (first[width] < 1u << (width - 1)) first[width] = next_capacity(first[width]);
+  return first;
+}();
 }  // namespace
 
-uint32_t HistoryPool::capacity(uint32_t count) { return count == 0 ? 0 : capacities()[class_index(count)]; }
-
-uint32_t HistoryPool::new_block(uint32_t units) {
-  uint32_t index;
-  if (!free_blocks_.empty()) {
-    index = free_blocks_.back();
-    free_blocks_.pop_back();
-  } else {
-    CHECK(blocks_.size() < (1u << (32 - kOffsetBits)), "too many revisions for the index");
-    index = static_cast<uint32_t>(blocks_.size());
-    blocks_.emplace_back();
-  }
-  blocks_[index] = {std::make_unique_for_overwrite<OlderRevision[]>(units), units};
-  return index;
-}
-
-uint32_t HistoryPool::allocate(uint32_t units) {
-  auto it = with_room_.lower_bound({units, 0});
-  if (it == with_room_.end() || it->first != units)
-    it = with_room_.emplace_hint(it, units, new_block(std::max(1u, kBlockUnits / units) * units));
-  const uint32_t index = it->second;
-  Block& block = blocks_[index];
-  uint32_t offset = block.free;
-  if (offset != kNoArray) {
-    block.free = block.units[offset].word[0];
-  } else {
-    offset = block.touched;
-    block.touched += units;
-    units_ += units;
-  }
-  block.used += units;
-  if (block.used == block.size) with_room_.erase(it);
-  return index << kOffsetBits | offset;
-}
-
-void HistoryPool::release(uint32_t place, uint32_t units) {
-  constexpr uint32_t kKeptUnitsMax = kBlockUnits / 16;  // else a single key could allocate a block with each put
-  const uint32_t index = place >> kOffsetBits;
-  Block& block = blocks_[index];
-  if (block.used == block.size) with_room_.emplace(units, index);
-  block.used -= units;
-  at(place)->word[0] = std::exchange(block.free, place & kOffsetMask);
-  if (block.used > 0 || block.touched <= kKeptUnitsMax) return;
-  with_room_.erase({units, index});
-  units_ -= block.touched;
-  block = {};
-  free_blocks_.push_back(index);
+uint32_t HistoryPool::capacity(uint32_t count) {
+  uint32_t units = kFirstCapacities[std::bit_width(count)];
+  while (units < count) units = next_capacity(units);
+  return units;
 }
 
 void HistoryPool::push(uint32_t& place, uint32_t& count, OlderRevision revision) {
-  uint32_t old_units = capacity(count), new_units = capacity(count + 1);
-  if (old_units != new_units) {
-    uint32_t moved = allocate(new_units);
+  if (count == capacity(count)) {
+    uint32_t moved = pool_.allocate(next_capacity(count));
     if (count > 0) {
-      std::copy_n(at(place), count, at(moved));
-      release(place, old_units);
+      std::copy_n(at(place), count, pool_.at(moved));
+      pool_.release(place, count);
     }
     place = moved;
   }
-  at(place)[count++] = revision;
+  pool_.at(place)[count++] = revision;
 }
 
 void HistoryPool::shrink(uint32_t& place, uint32_t& count, uint32_t new_count, const OlderRevision* kept) {
   uint32_t old_units = capacity(count), new_units = capacity(new_count);
   uint32_t old_place = place;
-  if (old_units != new_units) place = new_units ? allocate(new_units) : 0;
-  if (new_count > 0) std::memmove(at(place), kept, new_count * sizeof(OlderRevision));
-  if (old_units != new_units) release(old_place, old_units);
+  if (old_units != new_units) place = new_units ? pool_.allocate(new_units) : 0;
+  if (new_count > 0) std::memmove(pool_.at(place), kept, new_count * sizeof(OlderRevision));
+  if (old_units != new_units) pool_.release(old_place, old_units);
   count = new_count;
-}
-
-void HistoryPool::free(uint32_t place, uint32_t count) {
-  if (count > 0) release(place, capacity(count));
 }
 
 }  // namespace fairlead::mvcc

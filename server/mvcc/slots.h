@@ -1,17 +1,17 @@
-// Slots: one per indexed key, 64 bytes, with a stable 32-bit id; and the pool of older revisions.
+// Slots: one per indexed key, 48 bytes, with a stable 32-bit id; and the pool of older revisions.
 //
-// The key's characters are one allocation beside the slot (length, then bytes). Slots live in blocks that never move,
-// so a reference stays good until the slot is freed.
+// Slots live in blocks that never move, so a reference stays good until the slot is freed.
 #pragma once
 
 #include <cstdint>
-#include <cstring>
 #include <memory>
-#include <set>
+#include <span>
 #include <string_view>
 #include <vector>
 
 #include "base/check.h"
+#include "server/mvcc/key_store.h"
+#include "server/mvcc/pools.h"
 #include "server/mvcc/record.h"
 
 namespace fairlead::mvcc {
@@ -24,31 +24,38 @@ constexpr uint32_t kVersionInRecord = 0xffffffff;  // the version does not fit: 
 using Place = uint32_t;  // of a record in memory (chunks.h); 0: none
 
 struct Slot {
-  char* key = nullptr;       // u32 length, characters
-  uint64_t mod : 63 = 0;     // main revision of the newest record << 1 | tombstone
+  uint64_t mod : 56 = 0;     // main revision of the newest record << 1 | tombstone
   uint64_t limited : 1 = 0;  // a history limit is in force: other keys need no lookup
-  int64_t create = 0;        // of the generation; kept while a tombstone ends it
-  int64_t lease = 0;
+  uint64_t leased : 1 = 0;   // create_low is the ID of a LeaseLink, which has the create revision
+  uint64_t create_high : 6 = 0;  // see SlotTable::create()
+  uint32_t create_low = 0;
+  uint16_t create_middle = 0;
+  StoredKey key;
   uint32_t sub = 0;
   uint32_t version = 0;
   uint32_t value_size = 0;
   uint32_t history = 0;  // where the older revisions are (HistoryPool)
   uint32_t history_count = 0;
-  Place place = 0;              // the newest record, if in memory
-  SlotId lease_next = kNoSlot;  // other keys of the same lease
-  SlotId lease_previous = kNoSlot;
+  Place place = 0;  // the newest record, if in memory
 
-  static std::string_view view_of(const char* stored_key) {
-    uint32_t size;
-    std::memcpy(&size, stored_key, sizeof(size));
-    return {stored_key + sizeof(size), size};
-  }
-  std::string_view key_view() const { return view_of(key); }
   int64_t main() const { return static_cast<int64_t>(mod >> 1); }
   bool tombstone() const { return mod & 1; }
   Position position() const { return {main(), sub}; }
 };
-static_assert(sizeof(Slot) == 64);
+static_assert(sizeof(Slot) == 48);
+
+// The part of a slot that only keys with a lease have.
+struct LeaseLink {
+  int64_t create;
+  int64_t lease;
+  SlotId next, previous;  // other keys of the same lease
+};
+
+// What FrozenTail::index points to. It lets a worker read keys while the event loop adds others.
+struct FrozenKeys {
+  std::shared_ptr<const void> owner;
+  KeyStore::Directory directory;
+};
 
 class SlotTable {
  public:
@@ -57,30 +64,46 @@ class SlotTable {
   SlotTable& operator=(const SlotTable&) = delete;
   ~SlotTable();
 
-  SlotId allocate(std::string_view key);
+  SlotId allocate(std::string_view key, std::span<const StoredKey> neighbors = {});
   void free(SlotId id);
   Slot& operator[](SlotId id) { return blocks_[id / kBlock][id % kBlock]; }
   const Slot& operator[](SlotId id) const { return blocks_[id / kBlock][id % kBlock]; }
-  std::string_view key(SlotId id) const { return (*this)[id].key_view(); }
+  void prefetch(SlotId id) const {  // a slot may span two cache lines
+    __builtin_prefetch(&(*this)[id]);
+    __builtin_prefetch(&(*this)[id].place);
+  }
+  KeyParts key(const Slot& slot) const { return keys_.read(slot.key); }
+  KeyParts key(SlotId id) const { return key((*this)[id]); }
+  const KeyStore& keys() const { return keys_; }
+
+  // The create revision of the key's generation. A tombstone keeps it.
+  int64_t create(const Slot& slot) const {
+    if (slot.leased) return link(slot).create;
+    return static_cast<int64_t>(slot.create_high) << 48 | int64_t{slot.create_middle} << 32 | slot.create_low;
+  }
+  void set_create(Slot& slot, int64_t revision);
+
+  int64_t lease(const Slot& slot) const { return slot.leased ? link(slot).lease : 0; }
+  SlotId next_of_lease(SlotId id) const { return link((*this)[id]).next; }
+  // `first` is the head of the lease's list of keys.
+  void attach(SlotId id, int64_t lease, SlotId& first);
+  void detach(SlotId id, SlotId& first);
+
+  SlotId end() const { return next_; }  // all lower IDs can be read, though some may be free
   size_t used() const { return used_; }
-  size_t bytes() const { return blocks_.size() * kBlock * sizeof(Slot); }
-  size_t key_bytes() const { return key_bytes_; }
+  size_t bytes() const { return blocks_.size() * kBlock * sizeof(Slot) + links_.bytes(); }
 
  private:
-  static constexpr size_t kBlock = 1024;
-  struct alignas(64) Block {
-    Slot slots[kBlock];
-  };
-  struct BlockRef {
-    std::unique_ptr<Block> block;
-    Slot& operator[](size_t i) { return block->slots[i]; }
-    const Slot& operator[](size_t i) const { return block->slots[i]; }
-  };
-  std::vector<BlockRef> blocks_;
+  static constexpr size_t kBlock = 512;
+  LeaseLink& link(const Slot& slot) const { return *links_.at(slot.create_low); }
+
+  Arena arena_;
+  std::vector<Slot*> blocks_;
+  KeyStore keys_;
+  ArrayPool<LeaseLink> links_;
   SlotId next_ = 0;
-  SlotId free_ = kNoSlot;  // linked by lease_next
+  SlotId free_ = kNoSlot;  // linked by create_low
   size_t used_ = 0;
-  size_t key_bytes_ = 0;
 };
 
 // One older revision: 12 bytes. Its size is kept as a rough logarithm, so that the logical size of the store can be
@@ -106,42 +129,20 @@ uint8_t class_of_size(uint64_t size);
 uint64_t size_of_class(uint8_t size_class);
 
 // Arrays of older revisions, oldest first, in units of one revision. The capacity follows from the count (it grows by a
-// third), so nothing but (place, count) is kept per key. A block holds arrays of one capacity, and is freed with the last.
+// third), so nothing but (place, count) is kept per key.
 class HistoryPool {
  public:
-  OlderRevision* at(uint32_t place) { return blocks_[place >> kOffsetBits].units.get() + (place & kOffsetMask); }
-  const OlderRevision* at(uint32_t place) const {
-    return blocks_[place >> kOffsetBits].units.get() + (place & kOffsetMask);
-  }
+  const OlderRevision* at(uint32_t place) const { return pool_.at(place); }
   // Appends to the array (place, count); place may change.
   void push(uint32_t& place, uint32_t& count, OlderRevision revision);
   // Keeps only the `new_count` revisions at `kept`, which may lie in the array itself; place and count change.
   void shrink(uint32_t& place, uint32_t& count, uint32_t new_count, const OlderRevision* kept);
-  void free(uint32_t place, uint32_t count);
-  size_t bytes() const { return units_ * sizeof(OlderRevision); }
+  size_t bytes() const { return pool_.bytes(); }
 
   static uint32_t capacity(uint32_t count);
 
  private:
-  static constexpr uint32_t kOffsetBits = 14;
-  static constexpr uint32_t kOffsetMask = (1u << kOffsetBits) - 1;
-  static constexpr uint32_t kBlockUnits = 1u << kOffsetBits;  // a larger array has a block of its own size
-  static constexpr uint32_t kNoArray = UINT32_MAX;
-  struct Block {
-    std::unique_ptr<OlderRevision[]> units;
-    uint32_t size = 0;
-    uint32_t touched = 0;      // units that were ever handed out
-    uint32_t used = 0;         // units that are handed out now
-    uint32_t free = kNoArray;  // offset of a released array, whose first word links to the next
-  };
-  uint32_t allocate(uint32_t units);
-  void release(uint32_t place, uint32_t units);
-  uint32_t new_block(uint32_t units);
-
-  std::vector<Block> blocks_;
-  std::vector<uint32_t> free_blocks_;
-  std::set<std::pair<uint32_t, uint32_t>> with_room_;  // capacity of its arrays, block
-  size_t units_ = 0;                                   // touched, of all blocks
+  ArrayPool<OlderRevision> pool_;
 };
 
 }  // namespace fairlead::mvcc

@@ -1,20 +1,16 @@
 #include "server/mvcc/tree.h"
 
 #include <cstddef>
+#include <cstring>
 #include <utility>
 
 namespace fairlead::mvcc {
 namespace {
 
-uint32_t common_prefix(std::string_view a, std::string_view b) {
-  size_t n = std::min(a.size(), b.size()), i = 0;
-  while (i < n && a[i] == b[i]) ++i;
-  return static_cast<uint32_t>(i);
-}
-
 // The shortest string s with left < s <= right.
-std::string separator_between(std::string_view left, std::string_view right) {
-  return std::string(right.substr(0, common_prefix(left, right) + 1));
+std::string separator_between(const KeyParts& left, std::string_view right) {
+  KeyBuffer buffer;
+  return std::string(right.substr(0, common_prefix(left.join(buffer), right) + 1));
 }
 
 template <typename T>
@@ -27,8 +23,9 @@ void move_range(T* array, uint32_t from, uint32_t to, uint32_t count) {
 }
 
 // First i in [0, size) with head[i] >= wanted; size if none. Without branches to mispredict.
-uint32_t first_not_below(const uint64_t* head, uint32_t size, uint64_t wanted) {
-  const uint64_t* base = head;
+template <typename Head>
+uint32_t first_not_below(const Head* head, uint32_t size, uint64_t wanted) {
+  const Head* base = head;
   while (size > 1) {
     uint32_t half = size / 2;
     base += base[half - 1] < wanted ? half : 0;
@@ -44,7 +41,7 @@ void prefetch(const void* from, size_t bytes) {
 
 }  // namespace
 
-KeyTree::KeyTree(const SlotTable* slots) : slots_(slots), root_(new Leaf), leaves_(1) {}
+KeyTree::KeyTree(SlotTable* slots) : slots_(slots), root_(new Leaf), leaves_(1) {}
 
 KeyTree::~KeyTree() { free_node(root_, 0); }
 
@@ -74,16 +71,18 @@ uint32_t KeyTree::shared_prefix(const Fences& fences) {
 
 // First entry that is not below `key`. Heads decide; among equal heads the keys themselves.
 uint32_t KeyTree::lower_bound(const Leaf& leaf, std::string_view key) const {
-  uint64_t head = head_of(key, leaf.prefix);
+  uint64_t head = leaf_head_of(key, leaf.prefix);
   uint32_t low = first_not_below(leaf.head, leaf.size, head);
   if (low == leaf.size || leaf.head[low] != head) return low;
   uint32_t high = low + 1;
   if (high < leaf.size && leaf.head[high] == head) {
-    high = head == ~uint64_t{0} ? leaf.size : low + first_not_below(leaf.head + low, leaf.size - low, head + 1);
+    high = low + first_not_below(leaf.head + low, leaf.size - low, head + 1);
   }
   while (low < high) {
     uint32_t middle = (low + high) / 2;
-    if (slots_->key(leaf.id(middle)) < key) {
+    slots_->prefetch(leaf.id((low + middle) / 2));  // the next step reads one of these two
+    slots_->prefetch(leaf.id(std::min(high - 1, (middle + 1 + high) / 2)));
+    if (slots_->key(leaf.id(middle)).compare(key) < 0) {
       low = middle + 1;
     } else {
       high = middle;
@@ -119,7 +118,7 @@ bool KeyTree::find(std::string_view key, Path& path) const {
     node = inner->child[path.at[level]];
     __builtin_prefetch(&inner->sum[path.at[level]], 1);  // for touch()
     if (level + 1 == height_) {
-      prefetch(node, offsetof(Leaf, slot));
+      prefetch(node, sizeof(Leaf));
     } else {
       prefetch(node, 8);
       prefetch(static_cast<Inner*>(node)->head, sizeof(Inner::head));
@@ -127,7 +126,22 @@ bool KeyTree::find(std::string_view key, Path& path) const {
   }
   path.leaf = static_cast<Leaf*>(node);
   path.position = lower_bound(*path.leaf, key);
-  return path.position < path.leaf->size && slots_->key(path.leaf->id(path.position)) == key;
+  return path.position < path.leaf->size && slots_->key(path.leaf->id(path.position)).compare(key) == 0;
+}
+
+const KeyTree::Location& KeyTree::locate(std::string_view key) const {
+  if (key.empty() || key != located_key_) {
+    located_.id = find(key, located_.path) ? located_.path.leaf->id(located_.path.position) : kNoSlot;
+    located_key_ = key;
+  }
+  return located_;
+}
+
+void KeyTree::set_heads(Leaf& leaf, uint32_t begin) const {
+  for (uint32_t i = begin; i < leaf.size; ++i) slots_->prefetch(leaf.id(i));
+  KeyBuffer buffer;
+  for (uint32_t i = begin; i < leaf.size; ++i)
+    leaf.head[i] = leaf_head_of(slots_->key(leaf.id(i)).join(buffer), leaf.prefix);
 }
 
 // Upper bound of the child that `path` takes at `level` (and so of all below); null: none.
@@ -167,7 +181,7 @@ void KeyTree::refit(void* node, int level, const Fences& fences) {
     auto* leaf = static_cast<Leaf*>(node);
     if (leaf->prefix == prefix) return;
     leaf->prefix = prefix;
-    for (uint32_t i = 0; i < leaf->size; ++i) leaf->head[i] = head_of(slots_->key(leaf->id(i)), prefix);
+    set_heads(*leaf, 0);
     return;
   }
   auto* inner = static_cast<Inner*>(node);
@@ -191,21 +205,63 @@ uint32_t KeyTree::leaf_live(const Leaf& leaf) const {
   return live;
 }
 
-void KeyTree::insert(std::string_view key, SlotId slot, bool live, int64_t revision) {
-  Path path;
-  find(key, path);
+SlotId KeyTree::insert(std::string_view key) {
+  CHECK(locate(key).id == kNoSlot, "the key is already in the index");
+  Path& path = located_.path;
+  StoredKey neighbors[2];
+  if (path.position > 0) neighbors[0] = (*slots_)[path.leaf->id(path.position - 1)].key;
+  if (path.position < path.leaf->size) neighbors[1] = (*slots_)[path.leaf->id(path.position)].key;
+  const SlotId slot = located_.id = slots_->allocate(key, neighbors);
   while (path.leaf->size == kLeafMax) {
-    split(path, key);
+    if (!rebalance(path)) split(path, key);
     find(key, path);
   }
   Leaf& leaf = *path.leaf;
   move_range(leaf.head, path.position, path.position + 1, leaf.size - path.position);
   move_range(leaf.slot, path.position, path.position + 1, leaf.size - path.position);
-  leaf.head[path.position] = head_of(key, leaf.prefix);
+  leaf.head[path.position] = leaf_head_of(key, leaf.prefix);
   leaf.slot[path.position] = slot | kSlotDead;  // touch() counts it
   ++leaf.size;
   ++size_;
-  touch(path, live, revision);
+  return slot;
+}
+
+// Moves the first `count` entries of a leaf to the end of its left neighbor.
+void KeyTree::move_to_left(Leaf& left, Leaf& right, uint32_t count, uint32_t left_prefix) const {
+  std::copy_n(right.head, count, left.head + left.size);
+  std::copy_n(right.slot, count, left.slot + left.size);
+  left.size += count;
+  right.size -= count;
+  move_range(right.head, count, 0, right.size);
+  move_range(right.slot, count, 0, right.size);
+  if (std::exchange(left.prefix, left_prefix) != left_prefix) {
+    set_heads(left, 0);
+  } else if (right.prefix != left_prefix) {
+    set_heads(left, left.size - count);
+  }
+}
+
+// Avoids the split of a full leaf if its left neighbor has space. Otherwise keys that arrive nearly in order, or in
+// order within their namespace, would leave all leaves half empty.
+bool KeyTree::rebalance(const Path& path) {
+  constexpr uint32_t kFilledSize = kLeafMax - 4;
+  if (height_ == 0 || path.at[height_ - 1] == 0) return false;
+  Inner& parent = *path.inner[height_ - 1];
+  const uint32_t at = path.at[height_ - 1];
+  Leaf& left = *static_cast<Leaf*>(parent.child[at - 1]);
+  Leaf& right = *path.leaf;
+  if (left.size > kLeafMax * 3 / 4) return false;
+  const uint32_t count = kFilledSize - left.size;
+  KeyBuffer buffer;
+  parent.separator[at] = separator_between(slots_->key(right.id(count - 1)), slots_->key(right.id(count)).join(buffer));
+  parent.head[at] = head_of(parent.separator[at], parent.prefix);
+  Path left_path = path;
+  --left_path.at[height_ - 1];
+  move_to_left(left, right, count, shared_prefix(fences_of(left_path, height_)));
+  refit(&right, height_, fences_of(path, height_));
+  parent.sum[at - 1] = {std::max(parent.sum[at - 1].newest, parent.sum[at].newest), leaf_live(left)};
+  parent.sum[at].count = leaf_live(right);
+  return true;
 }
 
 void KeyTree::touch(const Path& path, bool live, int64_t revision) {
@@ -251,7 +307,8 @@ void KeyTree::split_leaf(const Path& path, std::string_view key) {
   // Keys that arrive in order leave full leaves behind.
   bool append = !fences.has_high && path.position == left->size;
   uint32_t middle = append ? left->size : left->size / 2;
-  std::string_view right_first = append ? key : slots_->key(left->id(middle));
+  KeyBuffer buffer;
+  std::string_view right_first = append ? key : slots_->key(left->id(middle)).join(buffer);
   std::string separator = separator_between(slots_->key(left->id(middle - 1)), right_first);
 
   right->size = left->size - middle;
@@ -331,6 +388,7 @@ void KeyTree::remove_child(Inner& parent, uint32_t index) {
 }
 
 void KeyTree::erase(Path& path) {
+  located_key_.clear();
   touch(path, false, 0);
   Leaf& leaf = *path.leaf;
   move_range(leaf.head, path.position + 1, path.position, leaf.size - path.position - 1);
@@ -375,16 +433,7 @@ bool KeyTree::merge(Path& path, int level) {
   if (is_leaf) {
     auto* left = static_cast<Leaf*>(parent.child[left_at]);
     auto* right = static_cast<Leaf*>(parent.child[left_at + 1]);
-    uint32_t prefix = shared_prefix(fences);
-    for (uint32_t i = 0; i < right->size; ++i) {
-      left->slot[left->size + i] = right->slot[i];
-      left->head[left->size + i] = head_of(slots_->key(right->id(i)), prefix);
-    }
-    if (left->prefix != prefix) {
-      left->prefix = prefix;
-      for (uint32_t i = 0; i < left->size; ++i) left->head[i] = head_of(slots_->key(left->id(i)), prefix);
-    }
-    left->size += right->size;
+    move_to_left(*left, *right, right->size, shared_prefix(fences));
     delete right;
     --leaves_;
   } else {
@@ -428,15 +477,16 @@ uint64_t KeyTree::count(std::string_view from, const std::string_view* to) const
 // ---- Bulk load ----
 
 void KeyTree::Builder::close_leaf() {
+  tree_->set_heads(*leaf_, 0);
   level_.push_back({leaf_, leaf_separator_, leaf_count_, leaf_newest_});
   leaf_ = nullptr;
 }
 
-void KeyTree::Builder::add(std::string_view key, SlotId slot, bool live, int64_t revision) {
+SlotId KeyTree::Builder::add(std::string_view key, bool live, int64_t revision) {
   if (leaf_ && leaf_->size == kLeafMax) {
     std::string separator = separator_between(tree_->slots_->key(leaf_->id(leaf_->size - 1)), key);
     Fences fences{leaf_separator_, separator, !level_.empty(), true};
-    tree_->refit(leaf_, tree_->height_, fences);
+    leaf_->prefix = shared_prefix(fences);
     close_leaf();
     leaf_separator_ = std::move(separator);
   }
@@ -446,18 +496,21 @@ void KeyTree::Builder::add(std::string_view key, SlotId slot, bool live, int64_t
     leaf_count_ = 0;
     leaf_newest_ = 0;
   }
-  leaf_->head[leaf_->size] = head_of(key, 0);
+  const SlotId slot = tree_->slots_->allocate(key, {&last_key_, 1});
+  last_key_ = (*tree_->slots_)[slot].key;
   leaf_->slot[leaf_->size++] = live ? slot : slot | kSlotDead;
   leaf_count_ += live;
   leaf_newest_ = std::max(leaf_newest_, revision);
   tree_->live_ += live;
   tree_->newest_ = std::max(tree_->newest_, revision);
   ++tree_->size_;
+  return slot;
 }
 
 void KeyTree::Builder::finish() {
   if (!leaf_) return;  // nothing was added: the tree keeps its empty leaf
   close_leaf();
+  tree_->located_key_.clear();
   delete static_cast<Leaf*>(tree_->root_);
   --tree_->leaves_;
   while (level_.size() > 1) {

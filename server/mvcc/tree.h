@@ -1,18 +1,20 @@
 // The ordered index: a B-tree from key to slot.
 //
-// A leaf entry is 12 bytes: 8 characters of the key after the prefix that all keys of the node share, and the slot id
-// with one bit that says whether the key's newest revision is a tombstone. Characters beyond those eight are compared
+// A leaf entry is 8 bytes: 4 characters of the key after the prefix that all keys of the node share, and the slot id
+// with one bit that says whether the key's newest revision is a tombstone. Characters beyond those four are compared
 // in the key itself. The shared prefix follows from the separators around a node: every key that is routed to it has
 // it, so it is never compared.
 //
-// Inner nodes keep for each child the number of live keys (for `count`) and a bound on the newest revision below it: a
-// subtree that has not changed since revision r can be counted, or left alone by a compaction, without being visited.
+// Inner nodes keep for each child the number of live keys (for `count`) and a bound on the newest revision that created
+// or deleted a key below it. From that revision on, the subtree can be counted without being visited. An update of a
+// live key does not change the tree.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/mvcc/slots.h"
 
@@ -20,14 +22,14 @@ namespace fairlead::mvcc {
 
 class KeyTree {
  public:
-  static constexpr uint32_t kLeafMax = 84;  // 1016 bytes: fits malloc's 1024
+  static constexpr uint32_t kLeafMax = 126;  // 1016 bytes: fits malloc's 1024
   static constexpr uint32_t kInnerMax = 64;
   static constexpr int kDepthMax = 10;
 
   struct Leaf {
     uint32_t size = 0;
     uint32_t prefix = 0;  // length of the shared prefix
-    uint64_t head[kLeafMax];
+    uint32_t head[kLeafMax];
     SlotId slot[kLeafMax];  // | kSlotDead
 
     bool live(uint32_t i) const { return !(slot[i] & kSlotDead); }
@@ -38,7 +40,7 @@ class KeyTree {
     uint32_t prefix = 0;
     void* child[kInnerMax];
     struct Sum {
-      int64_t newest;  // no key below has a newer revision
+      int64_t newest;  // no key below was created or deleted later
       uint32_t count;  // live keys below
     };
     Sum sum[kInnerMax];                // of each child
@@ -53,20 +55,27 @@ class KeyTree {
     uint32_t position = 0;
   };
 
-  explicit KeyTree(const SlotTable* slots);
+  explicit KeyTree(SlotTable* slots);
   ~KeyTree();
   KeyTree(const KeyTree&) = delete;
   KeyTree& operator=(const KeyTree&) = delete;
 
   // True when found; else the path is where it belongs.
   bool find(std::string_view key, Path& path) const;
-  void insert(std::string_view key, SlotId slot, bool live, int64_t revision);
-  // The key at `path` got a revision.
+  // The same, but repeated calls for one key search only once. The path is valid until the next call.
+  struct Location {
+    SlotId id = kNoSlot;
+    Path path;
+  };
+  const Location& locate(std::string_view key) const;
+  // Allocates the slot of a key that is not in the tree. The key counts as deleted until touch().
+  SlotId insert(std::string_view key);
+  // The key at `path` was created or deleted.
   void touch(const Path& path, bool live, int64_t revision);
   void erase(Path& path);
 
   uint64_t live() const { return live_; }
-  int64_t newest() const { return newest_; }  // no key has a newer revision
+  int64_t newest() const { return newest_; }  // no key was created or deleted later
   size_t size() const { return size_; }
   size_t bytes() const { return leaves_ * sizeof(Leaf) + inners_ * sizeof(Inner); }
   // Live keys in [from, to); without `to`: all from `from` on.
@@ -88,6 +97,12 @@ class KeyTree {
   };
   static uint64_t head_of(std::string_view key, uint32_t prefix);
   static uint32_t shared_prefix(const Fences& fences);
+  static uint32_t leaf_head_of(std::string_view key, uint32_t prefix) {
+    return static_cast<uint32_t>(head_of(key, prefix) >> 32);
+  }
+  void set_heads(Leaf& leaf, uint32_t begin) const;
+  void move_to_left(Leaf& left, Leaf& right, uint32_t count, uint32_t left_prefix) const;
+  bool rebalance(const Path& path);
   uint32_t lower_bound(const Leaf& leaf, std::string_view key) const;
   static uint32_t child_index(const Inner& inner, std::string_view key);
   Fences fences_of(const Path& path, int level) const;
@@ -103,7 +118,7 @@ class KeyTree {
   const std::string* upper(const Path& path, int level) const;
   const std::string* lower(const Path& path, int level) const;
 
-  const SlotTable* slots_;
+  SlotTable* slots_;
   void* root_;
   int height_ = 0;  // levels of inner nodes above the leaves
   uint64_t live_ = 0;
@@ -111,6 +126,8 @@ class KeyTree {
   size_t size_ = 0;
   size_t leaves_ = 0;
   size_t inners_ = 0;
+  mutable std::string located_key_;  // empty if located_ is not valid
+  mutable Location located_;
 };
 
 template <typename Skip, typename Visit>
@@ -164,7 +181,7 @@ bool KeyTree::walk(std::string_view from, const std::string_view* to, Skip&& ski
 class KeyTree::Builder {
  public:
   explicit Builder(KeyTree* tree) : tree_(tree) {}
-  void add(std::string_view key, SlotId slot, bool live, int64_t revision);
+  SlotId add(std::string_view key, bool live, int64_t revision);  // allocates the slot
   void finish();
 
  private:
@@ -177,6 +194,7 @@ class KeyTree::Builder {
   void close_leaf();
 
   KeyTree* tree_;
+  StoredKey last_key_;
   Leaf* leaf_ = nullptr;
   uint32_t leaf_count_ = 0;
   int64_t leaf_newest_ = 0;

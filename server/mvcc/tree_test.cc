@@ -29,8 +29,8 @@ struct Model {
       it->second.live = live;
       it->second.revision = revision;
     } else {
-      SlotId slot = slots.allocate(key);
-      tree.insert(key, slot, live, revision);
+      SlotId slot = tree.insert(key);
+      tree.touch(tree.locate(key).path, live, revision);
       map[key] = {slot, live, revision};
     }
   }
@@ -39,7 +39,9 @@ struct Model {
     bool found = tree.find(key, path);
     ASSERT_EQ(found, map.contains(key));
     if (!found) return;
+    ASSERT_EQ(tree.locate(key).id, map[key].slot);
     tree.erase(path);
+    ASSERT_EQ(tree.locate(key).id, kNoSlot);
     slots.free(map[key].slot);
     map.erase(key);
   }
@@ -55,7 +57,7 @@ struct Model {
         from, to ? &end : nullptr, [](uint32_t, int64_t) { return false; },
         [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t stop, int64_t newest) {
           for (uint32_t i = begin; i < stop; ++i) {
-            got.emplace_back(slots.key(leaf.id(i)));
+            got.emplace_back(slots.key(leaf.id(i)).to_string());
             EXPECT_EQ(leaf.live(i), map[got.back()].live);
             EXPECT_LE(map[got.back()].revision, newest);
           }
@@ -75,7 +77,7 @@ struct Model {
         },
         [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t stop, int64_t) {
           for (uint32_t i = begin; i < stop; ++i) {
-            count += leaf.live(i) && map[std::string(slots.key(leaf.id(i)))].revision <= at;
+            count += leaf.live(i) && map[slots.key(leaf.id(i)).to_string()].revision <= at;
           }
           return true;
         });
@@ -89,19 +91,22 @@ std::string random_key(std::mt19937_64& rng, int style) {
   switch (style) {
     case 0: {  // few characters, many shared prefixes, zero bytes
       for (size_t n = rng() % 12; n > 0; --n) key.push_back("\0ab\xff"[rng() % 4]);
-      return key.empty() ? std::string(1, '\0') : key;
+      return key;
     }
     case 1: {
       const std::string pod = std::to_string(rng() % 500);
       return "/registry/pods/namespace-" + std::to_string(rng() % 30) + "/pod-" + pod;
     }
+    case 2:  // around the limits of prefix compression
+      key.assign(rng() % 300, '\xff');
+      return key + random_key(rng, 0);
     default:
       return std::to_string(rng());
   }
 }
 
 TEST(KeyTree, AgreesWithAMapUnderRandomChange) {
-  for (int style = 0; style < 3; ++style) {
+  for (int style = 0; style < 4; ++style) {
     std::mt19937_64 rng(static_cast<uint64_t>(style) + 7);
     Model m;
     for (int step = 0; step < 60'000 && !testing::Test::HasFatalFailure(); ++step) {
@@ -123,6 +128,7 @@ TEST(KeyTree, AgreesWithAMapUnderRandomChange) {
     EXPECT_EQ(m.tree.size(), 0u);
     EXPECT_EQ(m.tree.live(), 0u);
     EXPECT_LE(m.tree.bytes(), sizeof(KeyTree::Leaf));
+    EXPECT_EQ(m.slots.keys().bytes(), 0u);
   }
 }
 
@@ -134,20 +140,26 @@ TEST(KeyTree, KeysInOrderFillLeavesWhole) {
     m.put(key, true, i);
   }
   m.verify("", nullptr);
-  EXPECT_LT(m.tree.bytes() / 20'000.0, 14.5);
+  EXPECT_LT(m.tree.bytes() / 20'000.0, 9.5);
+}
+
+TEST(KeyTree, KeysInOrderWithinTheirNamespaceFillLeaves) {
+  Model m;
+  for (int i = 0; i < 40'000; ++i) m.put(std::to_string(i % 10) + "/" + std::to_string(100'000 + i), i % 3 != 0, i);
+  m.verify("", nullptr);
+  EXPECT_LT(m.tree.bytes() / 40'000.0, 10.5);
 }
 
 TEST(KeyTree, BulkLoadGivesATreeThatGoesOnWorking) {
-  for (int n : {0, 1, 84, 85, 6000, 30'000}) {
+  for (int n : {0, 1, 126, 127, 6000, 30'000}) {
     std::mt19937_64 rng(3);
     Model m;
     KeyTree::Builder builder(&m.tree);
     for (int i = 0; i < n; ++i) {
       char key[32];
       snprintf(key, sizeof(key), "/registry/pods/%08d", i);
-      SlotId slot = m.slots.allocate(key);
+      SlotId slot = builder.add(key, i % 3 != 0, i);
       m.map[key] = {slot, i % 3 != 0, i};
-      builder.add(key, slot, i % 3 != 0, i);
     }
     builder.finish();
     m.verify("", nullptr);

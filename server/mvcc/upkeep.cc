@@ -12,15 +12,18 @@ constexpr uint64_t kChainN = 0xffffffff;  // behind all side records of its entr
 // What survives an eviction is copied as long as live records fill less than this share of the budget.
 constexpr size_t kLiveShareNumerator = 3, kLiveShareDenominator = 4;
 constexpr size_t kMovesPerDrop = 32;  // moving this many revisions in a history counts as dropping one
+constexpr size_t kDropsPerErase = 4;  // erasing a key needs a tree search
+constexpr int kPrefetchDistance = 16;
 
-void add_tombstone(FrozenTail& tail, Position position, const Slot& slot) {
+void add_tombstone(FrozenTail& tail, const KeyRecord& record, const Slot& slot) {
   constexpr int64_t kRunMax = 1 << 16;  // a longer list would be copied as it grows
+  const Position position = record.position;
   auto continues = [position](const FrozenTail::Tombstones& run) {
     return std::ssize(run.keys) < kRunMax && position == Position{run.first.main, run.first.sub + std::ssize(run.keys)};
   };
   if (tail.tombstones.empty() || !continues(tail.tombstones.back())) tail.tombstones.push_back({position, {}});
-  tail.tombstones.back().keys.push_back(slot.key);
-  tail.bytes += key_record_size(tombstone_record(position, slot.key_view()));
+  tail.tombstones.back().keys.push_back(&slot.key);
+  tail.bytes += key_record_size(record);
 }
 
 }  // namespace
@@ -98,9 +101,9 @@ size_t KeyspaceImpl::compact_key(SlotId id, size_t revisions_max) {
   if (!all) return work;
   if (dies(slots_[id].main(), slots_[id].tombstone(), kNewest, target)) {
     erase_key(id);
-    ++work;
+    work += kDropsPerErase;
   }
-  compaction_.finish_key();
+  compaction_.finish_key(slots_[id].history_count > 0 || slots_[id].tombstone());
   return std::max<size_t>(1, work);
 }
 
@@ -111,7 +114,8 @@ void KeyspaceImpl::erase_key(SlotId id) {
   bytes_logical_ -= logical_size(slot);
   drop_place(slot);
   KeyTree::Path path;
-  CHECK(tree_.find(slot.key_view(), path), "a live key is missing from the index");
+  KeyBuffer buffer;
+  CHECK(tree_.find(slots_.key(slot).join(buffer), path), "a live key is missing from the index");
   tree_.erase(path);
   slots_.free(id);
 }
@@ -120,9 +124,12 @@ void KeyspaceImpl::erase_key(SlotId id) {
 bool KeyspaceImpl::compact_slice(size_t keys) {
   if (running_ || deferred_.frozen_revision != 0 || !compaction_pending()) return false;
   const size_t budget = std::max<size_t>(1, keys);
-  compaction_.find_keys(tree_, slots_, compact_target(), budget);
-  for (size_t work = 0; work < budget && compaction_.current() != kNoSlot;) {
-    work += compact_key(compaction_.current(), budget - work);
+  compaction_.find_keys(compact_target(), budget);
+  for (size_t work = 0; work < budget && compaction_.queued(0) != kNoSlot;) {
+    if (const SlotId id = compaction_.queued(kPrefetchDistance); id != kNoSlot) slots_.prefetch(id);
+    if (const SlotId id = compaction_.queued(kPrefetchDistance / 2); id != kNoSlot && slots_[id].history_count > 0)
+      __builtin_prefetch(history_.at(slots_[id].history));
+    work += compact_key(compaction_.queued(0), budget - work);
   }
   return compaction_pending();
 }
@@ -149,13 +156,13 @@ bool KeyspaceImpl::trim_histories(size_t revisions) {
 
 bool KeyspaceImpl::trim_cache(size_t chunks) {
   if (running_) return false;
-  size_t budget = options_.cache_bytes_max;
+  size_t budget = cache_budget_.bytes(options_.cache_bytes_max);
   for (; chunks > 0 && chunks_.cache_bytes() > budget; --chunks) {
     bool keep_all = bytes_placed_ + 2 * Chunks::kChunkSize <= budget / kLiveShareDenominator * kLiveShareNumerator;
     bool keep_used = budget >= 4 * Chunks::kChunkSize;
     Position last;
     bool any = chunks_.evict(
-        last,
+        slots_, last,
         [&](SlotId id, Place place, bool used) {
           const Slot& slot = slots_[id];
           if (slot.place != place) return Chunks::Fate::kGarbage;
@@ -193,17 +200,20 @@ FrozenTail KeyspaceImpl::freeze() {
   out.compact_revision = compact_revision_;
   auto first =
       std::partition_point(tail_.begin(), tail_.end(), [&](const TailEntry& e) { return e.main <= frozen_revision_; });
-  if (deferred_.bytes == 0) out.records.reserve(static_cast<size_t>(tail_.end() - first));
   for (auto it = first; it != tail_.end(); ++it) {
     if (!it->place) continue;
     if (it->deferred) {
-      add_tombstone(out, it->position(), slots_[it->place - 1]);
+      add_tombstone(out, tail_record(*it), slots_[it->place - 1]);
       deferred_.frozen_revision = it->main;
       continue;
     }
-    std::string_view record = chunks_.bytes(it->place);
-    out.records.push_back({it->position(), chunks_.chunk(it->place).slice_of(record)});
-    out.bytes += record.size();
+    // Consecutive records of a chunk are passed on together, without being read.
+    const auto run = it;
+    const auto ends_run = [&](const TailEntry& e) { return e.deferred || !Chunks::same_chunk(e.place, run->place); };
+    it = std::find_if(run, tail_.end(), ends_run) - 1;
+    const std::string_view record = chunks_.bytes(run->place), following = chunks_.entries_after(run->place, it->place);
+    out.records.push_back({run->position(), chunks_.chunk(run->place).slice_of(record), following});
+    out.bytes += record.size() + following.size() - static_cast<size_t>(it - run) * Chunks::kHeader;
   }
   deferred_.frozen_bytes = deferred_.bytes;
   unfrozen_memory_ = 0;
@@ -257,8 +267,10 @@ uint64_t KeyspaceImpl::state_hash() const {
         for (uint32_t i = begin; i < end; ++i) {
           const Slot& slot = slots_[leaf.id(i)];
           if (dies(slot.main(), slot.tombstone(), kNewest, compact_revision_)) continue;
-          h = mix_bytes(h, slot.key_view());
-          const int64_t compacted = std::max(compact_revision_, limits_.floor_above(slot.key_view(), {}, 0));
+          KeyBuffer buffer;
+          const std::string_view key = slots_.key(slot).join(buffer);
+          h = mix_bytes(h, key);
+          const int64_t compacted = std::max(compact_revision_, limits_.floor_above(key, {}, 0));
           const OlderRevision* older = slot.history_count ? history_.at(slot.history) : nullptr;
           for (uint32_t j = 0; j < slot.history_count; ++j) {
             int64_t next = j + 1 < slot.history_count ? older[j + 1].main() : slot.main();
@@ -267,8 +279,8 @@ uint64_t KeyspaceImpl::state_hash() const {
           }
           add_revision(slot.position(), slot.tombstone());
           if (slot.tombstone()) continue;
-          h = mix(mix(h, static_cast<uint64_t>(slot.create)), slot.version);
-          h = mix(mix(h, static_cast<uint64_t>(slot.lease)), slot.value_size);
+          h = mix(mix(h, static_cast<uint64_t>(slots_.create(slot))), slot.version);
+          h = mix(mix(h, static_cast<uint64_t>(slots_.lease(slot))), slot.value_size);
         }
         return true;
       });
@@ -283,9 +295,9 @@ KeyspaceStats KeyspaceImpl::stats() const {
   s.bytes_logical = bytes_logical_;
   s.bytes_tail = chunks_.tail_used_bytes() + deferred_.bytes + side_.changed_bytes();
   s.bytes_cached = chunks_.tail_bytes() + chunks_.cache_bytes();
-  s.bytes_index = slots_.bytes() + tree_.bytes() + history_.bytes();
+  s.bytes_index = slots_.bytes() + tree_.bytes() + lookups_.bytes_max() + history_.bytes();
   s.bytes_history = history_.bytes();
-  s.bytes_keys = slots_.key_bytes();
+  s.bytes_keys = slots_.keys().bytes();
   s.leases = leases_.size();
   s.keys_limited = limits_.size();
   s.deaths_unwritten = dead_keys_.size() + side_.deaths_unwritten();

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/units.h"
+#include "server/mvcc/index_estimate.h"
 #include "server/node/memory_plan.h"
 
 namespace fairlead::node {
@@ -16,27 +17,17 @@ bool data_fits(const Config& config, const state::DataMemory& data) {
 class MeasuringLoader final : public mvcc::IndexLoader {
  public:
   MeasuringLoader(const Config& config, const storage::PinReader& reader, mvcc::IndexLoader* target)
-      : config_(config), reader_(reader), target_(target), compact_revision_(reader.manifest().compact_revision) {}
+      : config_(config), reader_(reader), target_(target), index_(reader.manifest().compact_revision) {}
 
   void add_key(std::string_view key, std::span<const mvcc::RecordMeta> revisions) override {
-    constexpr uint64_t kSlotAndTreeBytes = 76, kRevisionBytes = 14;
-    if (revisions.empty()) return;
-    const mvcc::RecordMeta& newest = revisions.back();
-    if (!mvcc::compacted_away(newest.position.main, newest.tombstone(), INT64_MAX, compact_revision_)) {
-      index_.keys += !newest.tombstone();
-      ++index_.keys_indexed;
-      index_.bytes_keys += key.size();
-    }
-    index_.revisions += revisions.size();
-    index_.bytes_history = (index_.revisions - index_.keys_indexed) * kRevisionBytes;
-    index_.bytes_index = index_.keys_indexed * kSlotAndTreeBytes + index_.bytes_history;
+    index_.add_key(key, revisions);
     if (may_load()) target_->add_key(key, revisions);
   }
   void add_side(const mvcc::SideRecord& record) override {
     metadata_.add(record.kind, record.id, record.payload);
     if (may_load()) target_->add_side(record);
   }
-  state::DataMemory data() const { return state::data_memory(index_, metadata_); }
+  state::DataMemory data() const { return state::data_memory(index_.stats(), metadata_); }
 
  private:
   // The log, which may have been written with more memory, is in memory too. So loading up to the limit could get the
@@ -54,8 +45,7 @@ class MeasuringLoader final : public mvcc::IndexLoader {
   const storage::PinReader& reader_;
   mvcc::IndexLoader* target_;
   bool measured_all_ = config_.skip_memory_check;
-  const int64_t compact_revision_;
-  mvcc::KeyspaceStats index_;
+  mvcc::IndexEstimate index_;
   mvcc::SideTotals metadata_;
 };
 

@@ -7,7 +7,6 @@ namespace fairlead::state {
 // e2e/memory checks these figures against real processes.
 DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals& metadata) {
   using Kind = mvcc::SideKind;
-  constexpr uint64_t kKeyAllocationBytes = 20;
   constexpr uint64_t kTombstoneBytes = 36;  // in the history, the tail and the checkpoint
   constexpr uint64_t kDeadRevisionBytes = 16;
   constexpr uint64_t kDeadNodeBytes = 96;
@@ -17,8 +16,7 @@ DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals&
     const mvcc::SideTotals::Total& total = metadata.of(kind);
     return total.records * overhead + total.id_bytes * id_copies + total.payload_bytes * payload_copies;
   };
-  return {.keys = index.bytes_index - index.bytes_history + index.bytes_keys +
-                  index.keys_indexed * kKeyAllocationBytes + bytes_of(Kind::kHistoryLimit, 400, 2, 1),
+  return {.keys = index.bytes_index - index.bytes_history + index.bytes_keys + bytes_of(Kind::kHistoryLimit, 400, 2, 1),
           .revisions = index.bytes_history,
           .leases = bytes_of(Kind::kLease, kLeaseMemoryBytes, 0, 0),
           .auth = bytes_of(Kind::kUser, 450, 3, 2) + bytes_of(Kind::kRole, 320, 2, 2),
