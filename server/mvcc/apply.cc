@@ -251,7 +251,7 @@ void KeyspaceImpl::write(Txn& txn, SlotId id, bool fresh, const KeyRecord& recor
   }
   event.record = record;
   const Place place = append_to_tail(id, event.record);
-  if (!place && !txn.out.events_omitted) event.record.key = slots_.key(slot).join(deferred_.event_keys.emplace_front());
+  if (!place && !txn.out.events_omitted) event.record.key = slots_.key(slot).join(deferred_.event_keys.emplace_back());
   if (place && watched) chunks_.use(place);  // the next update will need it as the previous value
 
   slot.mod = static_cast<uint64_t>(record.position.main) << 1 | static_cast<uint64_t>(record.tombstone());
@@ -510,20 +510,21 @@ Status KeyspaceImpl::start_revoke(const LeaseRevokeRequest& r) {
   auto it = leases_.find(r.id);
   if (it == leases_.end()) return err_lease_not_found();
   running_slots_.clear();
-  running_at_ = 0;
   running_slots_.reserve(it->second.keys);
   for (SlotId id = it->second.first; id != kNoSlot; id = slots_.next_of_lease(id)) running_slots_.push_back(id);
   KeyBuffer buffer;
   std::sort(running_slots_.begin(), running_slots_.end(),
-            [&](SlotId a, SlotId b) { return slots_.key(a).compare(slots_.key(b).join(buffer)) < 0; });
+            [&](SlotId a, SlotId b) { return slots_.key(a).compare(slots_.key(b).join(buffer)) > 0; });
   return {};
 }
 
 bool KeyspaceImpl::run_revoke(Txn& txn, const LeaseRevokeRequest& r, size_t keys, LeaseRevokeResult& out) {
-  for (; keys > 0 && running_at_ < running_slots_.size(); --keys)
-    remove(txn, running_slots_[running_at_++]);  // detaches
-  out.deleted = static_cast<int64_t>(running_at_);
-  if (running_at_ < running_slots_.size()) return false;
+  for (; keys > 0 && !running_slots_.empty(); --keys) {
+    remove(txn, running_slots_.back());  // detaches
+    running_slots_.pop_back();
+  }
+  out.deleted = txn.sub;
+  if (!running_slots_.empty()) return false;
   running_slots_ = std::vector<SlotId>();
   leases_.erase(r.id);
   side_.erase(SideKind::kLease, lease_key(r.id));

@@ -11,7 +11,6 @@
 #pragma once
 
 #include <deque>
-#include <forward_list>
 #include <limits>
 #include <map>
 #include <set>
@@ -147,7 +146,7 @@ class KeyspaceImpl {
     size_t frozen_bytes = 0;      // the part of it in the open checkpoint
     int64_t frozen_revision = 0;  // of the last one there; while it is not 0, no key may be freed
     std::string scratch;
-    std::forward_list<KeyBuffer> event_keys;  // for the events of the current entry
+    std::deque<KeyBuffer> event_keys;         // for the events of the current entry
     mutable KeyBuffer scan_key{};             // for tail_record()
   };
   const TailEntry* tail_entry(Position position) const;
@@ -285,8 +284,7 @@ class KeyspaceImpl {
   bool running_ = false;
   uint32_t running_sub_ = 0;
   std::string running_next_;           // DeleteRange: where to go on
-  std::vector<SlotId> running_slots_;  // revoke: its keys in order, those not yet deleted at the end
-  size_t running_at_ = 0;
+  std::vector<SlotId> running_slots_;  // revoke: the keys not yet deleted, in descending order
 };
 
 template <typename Visit>

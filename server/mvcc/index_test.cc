@@ -68,16 +68,20 @@ TEST(LookupCache, NeverReturnsAFreedOrReusedSlot) {
     ASSERT_TRUE(found == kNoSlot || found == ids[n]) << key;
     if (ids[n] == kNoSlot) ids[n] = slots.allocate(key);
     if (found == kNoSlot) cache.add(key, ids[n]);
+    cache.refill_some();
     if (rng() % 3 == 0) slots.free(std::exchange(ids[n], kNoSlot));
   }
 }
 
-TEST(LookupCache, HoldsMostKeysWithinItsLimit) {
+TEST(LookupCache, HoldsMostKeysAfterFewMisses) {
   constexpr SlotId kKeys = 50'000;
   SlotTable slots;
   LookupCache cache(&slots);
   for (SlotId id = 0; id < kKeys; ++id) slots.allocate(node_key(id));
-  for (SlotId id = 0; id < kKeys; ++id) cache.add(node_key(id), id);
+  for (SlotId id = 0; id < kKeys / 20; ++id) {
+    cache.add(node_key(id), id);
+    cache.refill_some();
+  }
   size_t hits = 0;
   for (SlotId id = 0; id < kKeys; ++id) hits += cache.find(node_key(id)) == id;
   EXPECT_GT(hits, kKeys * 0.98);

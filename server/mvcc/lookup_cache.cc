@@ -4,6 +4,7 @@
 #include <bit>
 #include <functional>
 #include <new>
+#include <utility>
 
 namespace fairlead::mvcc {
 
@@ -24,13 +25,35 @@ SlotId LookupCache::find(std::string_view key) const {
   return kNoSlot;
 }
 
-void LookupCache::add(std::string_view key, SlotId id) {
-  if (pages_.size() * sizeof(Page) < bytes_for(slots_->used()))
-    pages_.push_back(new (arena_.allocate(sizeof(Page))) Page{});
-  const uint64_t hash = std::hash<std::string_view>()(key);
+void LookupCache::insert(uint64_t hash, SlotId id) {
   Bucket& entries = bucket(hash);
+  const uint32_t entry = id ^ static_cast<uint32_t>(hash);
+  if (std::find(entries.begin(), entries.end(), entry) != entries.end()) return;
   std::copy_backward(entries.begin(), entries.end() - 1, entries.end());
-  entries[0] = id ^ static_cast<uint32_t>(hash);
+  entries[0] = entry;
+}
+
+void LookupCache::add(std::string_view key, SlotId id) {
+  if (pages_.size() * sizeof(Page) < bytes_for(slots_->used())) {
+    pages_.push_back(new (arena_.allocate(sizeof(Page))) Page{});
+    refill_end_ = slots_->end();
+  }
+  insert(std::hash<std::string_view>()(key), id);
+}
+
+void LookupCache::refill_some() {
+  constexpr SlotId kBatch = 32;
+  if (refill_end_ == 0) return;
+  std::array<std::pair<uint64_t, SlotId>, kBatch> batch{};
+  size_t count = 0;
+  KeyBuffer buffer{};
+  for (SlotId left = std::min(kBatch, refill_end_); left > 0; --left) {
+    const std::string_view key = slots_->key(--refill_end_).join(buffer);
+    if (key.empty() || key.size() >= kLongKeyBytes) continue;  // a free slot, or too slow to hash
+    batch[count] = {std::hash<std::string_view>()(key), refill_end_};
+    __builtin_prefetch(&bucket(batch[count++].first));
+  }
+  for (size_t i = 0; i < count; ++i) insert(batch[i].first, batch[i].second);
 }
 
 // Growth loses the entries, so the size is rounded up to four steps per doubling.

@@ -20,6 +20,8 @@ class LookupCache {
 
   SlotId find(std::string_view key) const;  // kNoSlot if the key is not cached
   void add(std::string_view key, SlotId id);
+  // After a start or growth, adds the next few keys in slot order, which is far cheaper than a tree search for each.
+  void refill_some();
 
   // The size that lookups can grow it to: 6 to 7.5 bytes per key. It never shrinks.
   static size_t bytes_for(size_t keys);
@@ -31,10 +33,12 @@ class LookupCache {
   static constexpr size_t kPageBuckets = 256;
   using Page = std::array<Bucket, kPageBuckets>;
   Bucket& bucket(uint64_t hash) const;
+  void insert(uint64_t hash, SlotId id);
 
   const SlotTable* slots_;
   Arena arena_;
   std::vector<Page*> pages_;
+  SlotId refill_end_ = 0;  // lower IDs have not been added since the last growth
 };
 
 }  // namespace fairlead::mvcc

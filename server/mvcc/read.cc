@@ -14,7 +14,9 @@ SlotId KeyspaceImpl::find(std::string_view key) const {
   SlotId id = lookups_.find(key);
   if (id != kNoSlot) return id;
   id = tree_.locate(key).id;
-  if (id != kNoSlot) lookups_.add(key, id);
+  if (id == kNoSlot) return id;
+  lookups_.add(key, id);
+  lookups_.refill_some();
   return id;
 }
 
