@@ -343,7 +343,7 @@ const Flag kFlags[] = {
      "Reject writes that would grow the v2 store beyond this size. The entire v2 store is held in memory.",
      "e2e/interop/v2_test.py: test_quota"},
     {"Fairlead", "fairlead-value-cache", Kind::kBytes, field<&Options::fairlead_value_cache_bytes>,
-     "Size of the cache for recent values; other values are read from disk (0 uses a quarter of the memory limit, at most 64MiB).", "e2e/interop/flags_test.sh: fairlead-value-cache"},
+     "Size of the cache for recent values; other values are read from disk (0 uses a quarter of the memory limit, at most 64MiB, or 2GiB if prev_kv watchers need it).", "e2e/interop/flags_test.sh: fairlead-value-cache"},
     {"Fairlead", "fairlead-checkpoint-tail", Kind::kBytes, field<&Options::fairlead_checkpoint_tail_bytes>,
      "Amount of applied data held in memory that triggers a checkpoint (a flush to the data files). A member with little memory flushes earlier.", "e2e/interop/flags_test.sh: fairlead-checkpoint-tail"},
     {"Fairlead", "fairlead-snapshot-rate", Kind::kBytes, field<&Options::fairlead_snapshot_rate_bytes>,

@@ -67,6 +67,7 @@ struct Config {
   bool skip_memory_check = false;                   // loads data that does not fit
   size_t tombstone_bytes_max = mvcc::KeyspaceOptions().tombstone_bytes_max;
   size_t value_cache_bytes = 64 << 20;
+  size_t value_cache_initial_bytes = SIZE_MAX;  // the cache exceeds this only for prev_kv watchers
   size_t recent_entries_bytes = 8 << 20;  // log entries kept in memory for followers that lag a little
   size_t checkpoint_tail_bytes = 32 << 20;
   size_t checkpoint_log_bytes = 64 << 20;

@@ -63,8 +63,8 @@ Status check_data_fits(const Config& config, const state::DataMemory& data) {
 }
 
 Result<std::unique_ptr<mvcc::Keyspace>> load_keyspace(const Config& config, const storage::PinReader& reader) {
-  auto keyspace =
-      std::make_unique<mvcc::Keyspace>(mvcc::KeyspaceOptions{config.value_cache_bytes, config.tombstone_bytes_max});
+  auto keyspace = std::make_unique<mvcc::Keyspace>(
+      mvcc::KeyspaceOptions{config.value_cache_bytes, config.tombstone_bytes_max, config.value_cache_initial_bytes});
   const auto loader = keyspace->load(reader.manifest().revision, reader.manifest().compact_revision);
   MeasuringLoader measuring(config, reader, loader.get());
   RETURN_IF_ERROR(reader.load(measuring, true));

@@ -41,7 +41,7 @@ void set_discovery_service(const Options& options, server_member::Settings& sett
 }
 
 void set_memory_limits(const Options& options, server_member::Settings& settings) {
-  constexpr uint64_t kValueCacheDefaultMax = 64 << 20;
+  constexpr uint64_t kValueCacheInitial = 64 << 20, kValueCacheDefaultMax = uint64_t{2} << 30;
   constexpr uint64_t kHandshakeBytes = 64 << 10, kAcceptedBytes = 4 << 10;
   const node::MemoryPlan plan{io::memory_max_bytes()};
   const auto flag_or = [](int64_t flag, uint64_t otherwise) {
@@ -53,6 +53,7 @@ void set_memory_limits(const Options& options, server_member::Settings& settings
   node.memory_bytes = plan.total;
   node.skip_memory_check = options.fairlead_skip_memory_check;
   node.value_cache_bytes = flag_or(options.fairlead_value_cache_bytes, std::min(limit / 4, kValueCacheDefaultMax));
+  if (options.fairlead_value_cache_bytes <= 0) node.value_cache_initial_bytes = kValueCacheInitial;
   node.recent_entries_bytes = plan.share(128, node.recent_entries_bytes);
   constexpr uint64_t kHistoryReadBytes = 4 << 20;
   size_t& history_reads = node.watch_limits.reads_in_flight_max;
