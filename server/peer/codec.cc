@@ -1,5 +1,8 @@
 #include "server/peer/codec.h"
 
+#include <algorithm>
+#include <cstring>
+
 #include "base/codec.h"
 #include "base/crc32c.h"
 
@@ -62,21 +65,44 @@ void write(std::string& o, const ProposeReply& m) {
 void write(std::string& o, const ReadIndex& m) { put(o, m.read_id); }
 void write(std::string& o, const ReadIndexReply& m) { put(o, m.read_id), put(o, m.index); }
 
-size_t entry_size(const Entry& e) { return 1 + varint_size(e.term.value) + varint_size(e.data.size()) + e.data.size(); }
+// An item of a body is an entry or a proposal. Only an entry has a prefix before its length and data.
+const Bytes& data_of(const Entry& e) { return e.data; }
+const Bytes& data_of(const Bytes& proposal) { return proposal; }
+size_t prefix_size(const Entry& e) { return 1 + varint_size(e.term.value); }
+size_t prefix_size(const Bytes&) { return 0; }
+char* store_prefix(char* p, const Entry& e) {
+  *p = static_cast<char>(e.type);
+  return store_varint(p + 1, e.term.value);
+}
+char* store_prefix(char* p, const Bytes&) { return p; }
 
-Bytes encode_entries(const Entries& entries) {
-  size_t size = 0;
-  for (const Entry& e : entries) size += entry_size(e);
-  BytesBuilder builder(size);
-  char* p = builder.data();
-  for (const Entry& e : entries) {
-    *p++ = static_cast<char>(e.type);
-    p = store_varint(p, e.term.value);
-    p = store_varint(p, e.data.size());
-    if (!e.data.empty()) std::memcpy(p, e.data.data(), e.data.size());
-    p += e.data.size();
+// Appends the body to the empty `parts` and returns its checksum. Everything between two shared items is one part.
+template <typename Item>
+uint32_t encode_body(std::span<const Item> items, std::vector<Bytes>& parts) {
+  while (!items.empty()) {
+    size_t count = 0, size = 0;
+    const Bytes* shared = nullptr;
+    for (; count < items.size() && shared == nullptr; ++count) {
+      const Bytes& data = data_of(items[count]);
+      if (data.size() >= kSharedEntryBytesMin) shared = &data;
+      size += prefix_size(items[count]) + varint_size(data.size()) + (shared ? 0 : data.size());
+    }
+    BytesBuilder builder(size);
+    char* p = builder.data();
+    for (const Item& item : items.first(count)) {
+      const Bytes& data = data_of(item);
+      p = store_varint(store_prefix(p, item), data.size());
+      if (&data == shared || data.empty()) continue;
+      std::memcpy(p, data.data(), data.size());
+      p += data.size();
+    }
+    parts.push_back(std::move(builder).finish(size));
+    if (shared) parts.push_back(*shared);
+    items = items.subspan(count);
   }
-  return std::move(builder).finish(size);
+  uint32_t crc = 0;
+  for (const Bytes& part : parts) crc = crc32c_extend(crc, part.view());
+  return crc;
 }
 
 Status malformed() { return invalid_argument("a peer's message is malformed"); }
@@ -118,6 +144,7 @@ Result<Message> read_propose(Message m, Reader& in, const Bytes& body) {
   p.id = take<ForwardId>(in);
   uint64_t count = in.varint();
   if (!in.ok() || count > kEntriesMax) return malformed();
+  p.data.reserve(std::min<uint64_t>(count, body.size()));
   Reader data(body.view());
   for (uint64_t i = 0; i < count; ++i) {
     p.data.push_back(body.slice_of(data.lengthed()));
@@ -197,27 +224,32 @@ MessageEncoder::Cached& MessageEncoder::encoded(const Entries& entries) {
     if (!c.entries.empty() && c.entries.same_block(entries)) return c;
   Cached& slot = cache_[next_++ % kCachedRuns];
   slot.entries = entries;
-  slot.body = encode_entries(entries);
-  slot.crc = crc32c(slot.body.view());
+  slot.body.clear();
+  slot.crc = encode_body<Entry>({entries.begin(), entries.size()}, slot.body);
   return slot;
 }
 
-EncodedMessage MessageEncoder::encode(const Message& m) {
-  EncodedMessage out;
-  put_fixed<uint8_t>(out.head, static_cast<uint8_t>(m.body.index()));
-  put(out.head, m.from), put(out.head, m.to), put(out.head, m.term);
-  std::visit([&](const auto& body) { write(out.head, body); }, m.body);
+MessageParts MessageEncoder::encode_parts(const Message& m) {
+  head_.clear();
+  proposals_.clear();
+  put_fixed<uint8_t>(head_, static_cast<uint8_t>(m.body.index()));
+  put(head_, m.from), put(head_, m.to), put(head_, m.term);
+  std::visit([&](const auto& body) { write(head_, body); }, m.body);
   if (const auto* a = std::get_if<Append>(&m.body); a && !a->entries.empty()) {
     const Cached& c = encoded(a->entries);
-    out.body = c.body;
-    out.body_crc = c.crc;
-  } else if (const auto* p = std::get_if<Propose>(&m.body)) {
-    std::string body;
-    for (const Bytes& data : p->data) put_lengthed(body, data.view());
-    out.body = Bytes::take(std::move(body));
-    out.body_crc = crc32c(out.body.view());
+    return {head_, c.body, c.crc};
   }
-  return out;
+  const auto* p = std::get_if<Propose>(&m.body);
+  const uint32_t crc = p ? encode_body<Bytes>(p->data, proposals_) : 0;
+  return {head_, proposals_, crc};
+}
+
+EncodedMessage MessageEncoder::encode(const Message& m) {
+  const MessageParts parts = encode_parts(m);
+  if (parts.body.size() == 1) return {head_, parts.body.front(), parts.body_crc};
+  std::string body;
+  for (const Bytes& part : parts.body) body += part.view();
+  return {head_, Bytes::take(std::move(body)), parts.body_crc};
 }
 
 Result<Message> decode_message(std::string_view head, const Bytes& body) {

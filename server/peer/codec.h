@@ -6,7 +6,10 @@
 // entry indexes follow from prev_index.
 #pragma once
 
+#include <span>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -20,21 +23,34 @@ struct EncodedMessage {
   uint32_t body_crc = 0;  // CRC32C of body
 };
 
+// Entries of at least this size are shared with the message instead of copied into it.
+constexpr size_t kSharedEntryBytesMin = 4096;
+
+// A message for a gathering write. The views are valid until the encoder's next call.
+struct MessageParts {
+  std::string_view head;
+  std::span<const Bytes> body;
+  uint32_t body_crc = 0;
+};
+
 // Keeps the encoding of the runs of entries it saw last: the leader sends one run to every follower in turn.
 class MessageEncoder {
  public:
-  EncodedMessage encode(const raft::Message& message);
+  MessageParts encode_parts(const raft::Message& message);
+  EncodedMessage encode(const raft::Message& message);  // with a contiguous body
 
  private:
   static constexpr size_t kCachedRuns = 4;
   struct Cached {
     raft::Entries entries;
-    Bytes body;
+    std::vector<Bytes> body;
     uint32_t crc = 0;
   };
   Cached& encoded(const raft::Entries& entries);
   Cached cache_[kCachedRuns];
   size_t next_ = 0;
+  std::string head_;
+  std::vector<Bytes> proposals_;  // the body of the last message, if that was a Propose
 };
 
 // Entries' data are slices of `body`. from/to/term are part of the head; the caller checks from and to.

@@ -4,6 +4,7 @@
 
 #include <random>
 
+#include "base/crc32c.h"
 #include "server/peer/hello.h"
 
 namespace fairlead::peer {
@@ -85,6 +86,23 @@ TEST(Codec, EntriesAreEncodedOnceForAllFollowers) {
   EXPECT_EQ(second.body.data(), third.body.data());
   EXPECT_EQ(second.body_crc, third.body_crc);
   EXPECT_NE(other.body.data(), third.body.data());
+}
+
+TEST(Codec, LargeEntriesAreSharedAndNotCopied) {
+  const Bytes large = Bytes::take(std::string(kSharedEntryBytesMin, 'x'));
+  const std::vector<Bytes> data{Bytes::literal("a"), large, large, Bytes(), large.slice(1, large.size() - 1)};
+  std::vector<Entry> entries;
+  for (const Bytes& d : data) entries.push_back({Term(1), Index(entries.size() + 1), EntryType::kNormal, d});
+  MessageEncoder encoder;
+  for (const Message& m : {Message{MemberId(1), MemberId(2), Term(1), Append{.entries = Entries(entries)}},
+                           Message{MemberId(1), MemberId(2), Term(1), Propose{ForwardId(1), data}}}) {
+    const MessageParts parts = encoder.encode_parts(m);
+    ASSERT_EQ(parts.body.size(), 5u);
+    EXPECT_TRUE(parts.body[1].data() == large.data() && parts.body[3].data() == large.data());
+    const EncodedMessage whole = encoder.encode(m);
+    EXPECT_EQ(whole.body_crc, crc32c(whole.body.view()));
+    EXPECT_EQ(all_of(*decode_message(whole.head, whole.body)), all_of(m));
+  }
 }
 
 TEST(Codec, DamageIsRefusedOrHarmless) {

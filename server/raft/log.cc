@@ -106,7 +106,10 @@ void LogView::trim_memory(Index upto, size_t bytes_max) {
 }
 
 size_t LogView::run_of(Index index) const {
-  if (index >= runs_.back().front().index) return runs_.size() - 1;
+  // Nearly all lookups are for batches in flight. A binary search would touch old runs, which are not in the CPU cache.
+  constexpr size_t kRecentRuns = 8;
+  for (size_t back = 1; back <= std::min(kRecentRuns, runs_.size()); ++back)
+    if (index >= runs_[runs_.size() - back].front().index) return runs_.size() - back;
   auto above = std::upper_bound(runs_.begin(), runs_.end(), index,
                                 [](Index i, const Entries& run) { return i < run.front().index; });
   return static_cast<size_t>(above - runs_.begin()) - 1;
@@ -148,6 +151,8 @@ size_t LogView::runs(Index from, Index to, size_t bytes_max, std::vector<Entries
 }
 
 Entries LogView::slice(Index from, Index to, size_t bytes_max) const {
+  if (!runs_.empty() && from == runs_.back().front().index && to == last_index_ && run_bytes_.back() <= bytes_max)
+    return runs_.back();
   std::vector<Entries> parts;
   runs(from, to, bytes_max, parts);
   if (parts.size() == 1) return std::move(parts.front());
