@@ -169,6 +169,9 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kV2WatchJump, "v2_watch_jump"},
     {PlantedBug::kV2ExpiresEarly, "v2_expires_early"},
     {PlantedBug::kV2ExpirationsLost, "v2_expirations_lost"},
+    {PlantedBug::kMinorityDeposesLeader, "minority_deposes_leader"},
+    {PlantedBug::kFailoverUnlimited, "failover_unlimited"},
+    {PlantedBug::kLeaseNotExtended, "lease_not_extended"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

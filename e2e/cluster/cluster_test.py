@@ -4,9 +4,10 @@ import dataclasses
 import secrets
 import shutil
 import ssl
+import threading
 
 import pytest
-from harness import TIMEOUT, CallError, Member, Process, b64, call, programs, run, wait_for
+from harness import TIMEOUT, CallError, Cluster, Member, Process, b64, call, programs, run, wait_for
 
 
 def command(target, *words):
@@ -80,6 +81,35 @@ def test_writes_survive_a_killed_leader_and_a_killed_cluster(cluster):
     for member in cluster:
         assert ctl(member, "get", "", "--prefix").split() == ["before", "1", "during", "2"]
     assert cluster.stop() == [0] * 3
+
+
+@pytest.mark.parametrize("size", [3, 5])
+def test_failover_needs_no_timeout_and_fails_no_request(work, pki, size):
+    # Requests time out before the election timeout, so they succeed only after an early election.
+    cluster = Cluster(work, size, peer_tls=pki.issue("peer", names="IP:127.0.0.1"), flags=["--election-timeout=50000"]).start()
+    lease = cluster[0].call("lease/grant", {"TTL": 3600})["ID"]
+    leader, followers = cluster.leader(), cluster.followers()
+    killed = threading.Event()
+
+    def client(member):
+        def post(method, **body):
+            return member.request("POST", f"/v3/{method}", body, headers={"Grpc-Metadata-hasleader": "true"}, timeout=45).check().json()
+        writes, last = 0, False
+        while not last:
+            last = killed.is_set()
+            post("kv/put", key=b64(member.name))
+            writes += 1
+            assert post("kv/range", key=b64(member.name))["kvs"][0]["version"] == str(writes)
+            assert post("lease/keepalive", ID=lease)["result"]["TTL"] == "3600"
+
+    pool = concurrent.futures.ThreadPoolExecutor(size)
+    clients = [pool.submit(client, member) for member in followers]
+    wait_for("writes on all followers", lambda: all(leader.get(member.name) is not None for member in followers))
+    leader.kill()
+    killed.set()
+    for future in clients:
+        future.result()
+    assert sum(member.metrics()["fairlead_failover_elections_total"] for member in followers) > size // 2
 
 
 def test_a_watch_delivers_each_event_once_across_a_failover(cluster):

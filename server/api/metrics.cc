@@ -20,6 +20,18 @@ void add_server(telemetry::Page& page, const node::Node& node) {
              node.status().is_learner);
   page.counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen.",
                static_cast<double>(s.leader_changes_seen));
+  const raft::FailoverStats& failovers = raft.failover().stats();
+  page.counter("fairlead_failovers_started_total",
+               "Times that a failed connection to the leader made this member seek an early election.",
+               static_cast<double>(failovers.started));
+  page.counter("fairlead_failover_elections_total", "Early elections that this member took part in.",
+               static_cast<double>(failovers.elections));
+  page.counter("fairlead_failovers_limited_total",
+               "Failed connections to the leader that were ignored because of the rate limit on early elections.",
+               static_cast<double>(failovers.limited));
+  page.counter("fairlead_proposals_retried_total",
+               "Proposals that were submitted again after a leader change or a reconnection.",
+               static_cast<double>(node.proposals().retried()));
   page.gauge("etcd_server_id", "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.", 1,
              {{"server_id", hex(node.member_id().value)}});
   page.gauge("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.", 1,

@@ -21,7 +21,8 @@ std::string name_or_id(const Replica& replica, MemberId id) {
 
 void Leadership::on_soft_state(const raft::SoftState& state) {
   if (state.leader != soft_.leader && state.leader.value != 0) {
-    ++replica_.stats.leader_changes_seen;
+    // Reconnecting to the same leader is not a change.
+    if (std::exchange(counted_term_, state.term) != state.term) ++replica_.stats.leader_changes_seen;
     replica_.logger().info("the cluster has a leader", {{"leader-id", hex(state.leader.value)},
                                                         {"leader-name", name_or_id(replica_, state.leader)},
                                                         {"term", state.term.value}});
@@ -31,6 +32,17 @@ void Leadership::on_soft_state(const raft::SoftState& state) {
                                                {"term", state.term.value}});
   }
   soft_ = state;
+  schedule_failover_step();
+}
+
+void Leadership::schedule_failover_step() {
+  if (!replica_.raft->failover().active() || std::exchange(step_scheduled_, true)) return;
+  replica_.after(replica_.config.heartbeat_interval / raft::kFailoverStepsPerTick, [this] {
+    step_scheduled_ = false;
+    if (replica_.stopping) return;
+    replica_.raft->failover_step();
+    schedule_failover_step();
+  });
 }
 
 void Leadership::move_leader(MemberId to, Done done) {

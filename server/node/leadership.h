@@ -1,4 +1,5 @@
 // Tracks leadership. It logs leader changes, implements MoveLeader, and logs the cause of a prolonged loss of leader.
+// It also runs the timer of a failover (raft/failover.h).
 #pragma once
 
 #include <string>
@@ -25,11 +26,14 @@ class Leadership {
   void log_no_leader(io::Nanos now);  // called on every tick
 
  private:
+  void schedule_failover_step();
   std::string unreachable_voters(const state::MemberMap& members, size_t& connected) const;
 
   Replica& replica_;
   const Roster& roster_;  // the member list
   raft::SoftState soft_;
+  Term counted_term_;  // of the last leader that was counted as a change
+  bool step_scheduled_ = false;
   std::vector<std::pair<MemberId, Done>> moves_;  // pending MoveLeader calls and their targets
   io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
   io::Nanos logged_at_ = 0;         // when log_no_leader() last logged

@@ -82,7 +82,8 @@ void Lessor::on_state_loaded() {
 // earlier leaders, especially renewals that cleared a lease checkpoint. Until then nothing expires and renewals wait.
 void Lessor::maybe_promote(const raft::SoftState& soft) {
   if (clock_.is_primary() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
-  clock_.promote(now_ms(), replica_.config.election_timeout / io::kMillisecond);
+  // The extension covers renewals that the previous leader may still answer: see keep_alive_on_leader().
+  clock_.promote(now_ms(), PLANTED(kLeaseNotExtended) ? 0 : replica_.config.election_timeout / io::kMillisecond);
 }
 
 void Lessor::tick() {
@@ -151,11 +152,15 @@ void Lessor::keep_alive(int64_t id, KeepAliveDone done) {
   keep_alive_until(id, replica_.now() + replica_.config.request_timeout(), std::move(done));
 }
 
+bool Lessor::should_retry(const Status& status, io::Nanos deadline) const {
+  if (status.is_ok() || replica_.stopping || replica_.now() >= deadline) return false;
+  return status == err_no_leader() || status == err_leader_changed() || status == err_connection_lost();
+}
+
 // Renewals are idempotent, so they are retried as soon as a new leader is known. This lets a lease survive a failover.
 void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond) {
   auto done = [this, id, deadline, respond = std::move(respond)](const Status& status, int64_t ttl) {
-    bool gone = status == err_no_leader() || status == err_leader_changed() || status == err_connection_lost();
-    if (!gone || replica_.stopping || replica_.now() >= deadline) return respond(status, ttl);
+    if (!should_retry(status, deadline)) return respond(status, ttl);
     replica_.after(kLeaderRetry, [this, id, deadline, respond] { keep_alive_until(id, deadline, respond); });
   };
   if (replica_.raft->is_leader()) return keep_alive_on_leader(id, std::move(done));
@@ -171,9 +176,9 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone resp
                           });
 }
 
-// A renewal is valid only while this member is definitely the leader. One read barrier serves all keepalives of an
-// iteration. A quorum that confirmed it after `asked` elects no other leader for an election timeout. A confirmation
-// that is processed later than that, after a pause or network delay, is stale, so the caller must retry.
+// One read barrier serves all keepalives of an iteration. It proves that no other leader was elected before `asked`,
+// but one may be elected immediately afterwards. That leader restarts every lease with its TTL plus an election
+// timeout, which covers a renewal answered up to an election timeout after `asked`. After that, the caller must retry.
 void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone done) {
   barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, 0);
@@ -220,6 +225,17 @@ void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, Ti
 // The TTL comes from the leader. The keys could exceed the size limit of a peer call, so they are read locally after
 // the leader responds.
 void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
+  time_to_live_until(id, keys, replica_.now() + replica_.config.request_timeout(), std::move(done));
+}
+
+void Lessor::time_to_live_until(int64_t id, bool keys, io::Nanos deadline, TimeToLiveDone respond) {
+  TimeToLiveDone done = [this, id, keys, deadline, respond = std::move(respond)](const Status& status,
+                                                                                 const LeaseTimeToLive* lease) {
+    const bool leader_expected = replica_.has_leader() || replica_.raft->failover().active();
+    if (!leader_expected || !should_retry(status, deadline)) return respond(status, lease);
+    replica_.after(kLeaderRetry,
+                   [this, id, keys, deadline, respond] { time_to_live_until(id, keys, deadline, respond); });
+  };
   if (replica_.raft->is_leader()) return time_to_live_on_leader(id, keys, std::move(done));
   std::string payload;
   put_varint(payload, zigzag(id));

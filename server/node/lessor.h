@@ -52,6 +52,8 @@ class Lessor {
   void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);  // replicates (ID, TTL) pairs
   void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
   void keep_alive_on_leader(int64_t id, KeepAliveDone done);
+  void time_to_live_until(int64_t id, bool keys, io::Nanos deadline, TimeToLiveDone respond);
+  bool should_retry(const Status& status, io::Nanos deadline) const;
   void time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done);
   Status check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const;  // checks permission to list
   void on_peer_call(const PeerCall& call, std::string_view payload);

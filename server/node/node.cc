@@ -23,7 +23,8 @@ void Node::iterate() {
   replica_->begin_iteration();
   reads_.begin_iteration();
   // A new leader names its term before it appends what has waited for a leader.
-  if (is_leader() && leadership_.soft_state().role != raft::Role::kLeader) drain_ready();
+  // Retried proposals also go first.
+  if (raft().soft_state() != leadership_.soft_state()) drain_ready();
   proposals_.submit();
   barrier_.submit();
   drain_ready();
@@ -60,6 +61,7 @@ void Node::drain_ready() {
     if (ready.transfer_aborted) leadership_.finish_moves(MemberId());
     if (ready.transfer_aborted && replica_->stopping) finish_stop_soon();
     FAILPOINT(raftBeforeAdvance);
+    replica_->raft->recycle(std::move(ready));
   }
   replica_->stats.proposals_committed = replica_->raft->commit().value;
 }
@@ -116,6 +118,7 @@ void Node::on_soft_state(const raft::SoftState& soft) {
     peer_calls_.on_leader_changed(soft.leader);
     if (soft.leader.value != 0) leadership_.finish_moves(soft.leader);
   }
+  if (soft.leader) proposals_.retry_submitted();
   if (leads && !led) {
     ++replica_->stats.elections_won;
     histories_.propose_term_leader();
@@ -401,7 +404,7 @@ NodeStatus Node::status() const {
   NodeStatus out;
   out.cluster = replica_->cluster_id();
   out.member = replica_->id();
-  out.leader = replica_->raft->leader();
+  out.leader = raft().leader() ? raft().leader() : raft().failover().suspect();
   out.term = replica_->raft->term();
   out.raft_index = replica_->raft->commit();
   out.applied = applied();

@@ -134,7 +134,8 @@ class Node {
   ClusterId cluster_id() const { return replica_->cluster_id(); }
   MemberId member_id() const { return replica_->id(); }
   NodeStatus status() const;
-  bool has_leader() const { return replica_->has_leader(); }
+  // Stays true during a failover, so that calls that require a leader wait for the next one.
+  bool has_leader() const { return replica_->has_leader() || raft().failover().active(); }
   bool is_leader() const { return replica_->raft->is_leader(); }
   bool is_learner() const;
   bool published() const { return publisher_.published(); }

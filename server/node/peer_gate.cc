@@ -44,6 +44,9 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
+  callbacks.on_failed = [this](MemberId id) {
+    if (!replica_.stopping) replica_.raft->connection_failed(id);
+  };
   callbacks.on_refused = [this](MemberId by, const peer::Verdict& handshake) { on_refused(by, handshake); };
   callbacks.on_snapshot_channel = std::move(on_snapshot_channel);
   replica_.transport = std::make_unique<peer::Transport>(replica_.world, replica_.id(), std::move(callbacks));

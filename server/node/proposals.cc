@@ -9,21 +9,52 @@
 
 namespace fairlead::node {
 
-uint64_t Proposals::next_request_id() { return (PLANTED(kRequestIdsReused) ? 0 : request_base_) + next_request_++; }
+uint64_t Proposals::peek_request_id() const { return (PLANTED(kRequestIdsReused) ? 0 : request_base_) + next_request_; }
+
+uint64_t Proposals::next_request_id() {
+  const uint64_t id = peek_request_id();
+  ++next_request_;
+  return id;
+}
 
 void Proposals::propose_command(const state::Caller& caller, const mvcc::Command& command, OnFollower on_follower,
                                 ApplyDone done) {
-  payload_.clear();
-  const state::EntryKind kind = state::append_command_payload(payload_, caller, command);
-  if (payload_.size() > replica_.config.request_bytes_max)
-    return replica_.post([done = std::move(done)] { done(err_request_too_large(), nullptr); });
+  constexpr size_t kLargeBytes = 16 << 10, kSlackBytes = 512;
   const bool grant = std::holds_alternative<mvcc::LeaseGrantRequest>(command);
-  propose_entry(kind, payload_, on_follower, std::move(done),
-                grant ? state::kLeaseMemoryBytes : state::quota_cost(command));
+  const size_t growth = grant ? state::kLeaseMemoryBytes : state::quota_cost(command);
+  // A large command is encoded into a buffer of its own, which becomes the entry without another copy.
+  const bool large = growth >= kLargeBytes;
+  std::string own;
+  if (large) own.reserve(growth + kSlackBytes);
+  std::string& buffer = large ? own : payload_;
+  buffer.resize(state::kEnvelopeBytes);
+  const state::EntryKind kind = state::append_command_payload(buffer, caller, command);
+  if (buffer.size() - state::kEnvelopeBytes > replica_.config.request_bytes_max)
+    return replica_.post([done = std::move(done)] { done(err_request_too_large(), nullptr); });
+  store_envelope(buffer.data(), kind);
+  const bool fits = large && own.capacity() - own.size() <= own.size() / 8;
+  enqueue(fits ? Bytes::take(std::move(own)) : Bytes::copy(buffer), on_follower, std::move(done), growth);
 }
 
 void Proposals::propose_entry(state::EntryKind kind, std::string_view payload, OnFollower on_follower, ApplyDone done,
                               size_t growth) {
+  const size_t size = state::kEnvelopeBytes + payload.size();
+  BytesBuilder builder(size);
+  store_envelope(builder.data(), kind);
+  if (!payload.empty()) std::memcpy(builder.data() + state::kEnvelopeBytes, payload.data(), payload.size());
+  enqueue(std::move(builder).finish(size), on_follower, std::move(done), growth);
+}
+
+// The ID is used up only if enqueue() accepts the entry, because the replicated state records every gap.
+void Proposals::store_envelope(char* to, state::EntryKind kind) const {
+  *to = static_cast<char>(kind);
+  store_fixed(to + 1, replica_.id().value);
+  store_fixed(to + 9, peek_request_id());
+}
+
+void Proposals::enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, size_t growth) {
+  const auto kind = static_cast<state::EntryKind>(entry.view().front());
+  const std::string_view payload = entry.view().substr(state::kEnvelopeBytes);
   constexpr size_t kSmallEntryBytes = 256;
   const size_t bytes = std::max(state::kEnvelopeBytes + payload.size(), growth);
   const bool no_memory = bytes > kSmallEntryBytes && pending_bytes_ > client_bytes_max_;
@@ -39,18 +70,11 @@ void Proposals::propose_entry(state::EntryKind kind, std::string_view payload, O
   }
   group_commit_.add(bytes, !pending_.empty(), on_follower == OnFollower::kFail);
   uint64_t id = next_request_id();
-  BytesBuilder builder(state::kEnvelopeBytes + payload.size());
-  char* p = builder.data();
-  *p = static_cast<char>(kind);
-  store_fixed(p + 1, replica_.id().value);
-  store_fixed(p + 9, id);
-  if (!payload.empty()) std::memcpy(p + state::kEnvelopeBytes, payload.data(), payload.size());
-  Bytes entry = std::move(builder).finish(state::kEnvelopeBytes + payload.size());
   pending_bytes_ += bytes;
   pending_.emplace(id, Pending{std::move(done), bytes, on_follower == OnFollower::kFail,
-                               state::operation_of(kind, payload), replica_.now()});
+                               state::operation_of(kind, payload), replica_.now(), std::move(entry)});
   deadlines_.emplace_back(replica_.now() + replica_.config.request_timeout(), id);
-  queue_.push_back({id, std::move(entry)});
+  queue_.push_back(id);
   has_new_ = true;
 }
 
@@ -71,10 +95,10 @@ void Proposals::submit() {
   if (queue_.empty()) return;
   if (!replica_.raft->is_leader()) {
     std::vector<uint64_t> dropped;
-    std::erase_if(queue_, [&](const Queued& p) {
-      auto it = pending_.find(p.id);
+    std::erase_if(queue_, [&](uint64_t id) {
+      auto it = pending_.find(id);
       if (it == pending_.end()) return true;  // timed out meanwhile
-      if (it->second.leader_only) dropped.push_back(p.id);
+      if (it->second.leader_only) dropped.push_back(id);
       return it->second.leader_only;
     });
     for (uint64_t id : dropped) fail(id, err_leader_changed());
@@ -84,33 +108,55 @@ void Proposals::submit() {
   // Use half of the leader's limit for uncommitted data, so that smaller batches cannot starve this one.
   const size_t batch_bytes_max = MemoryPlan{replica_.config.memory_bytes}.share(64, kProposeBatchBytesMax);
   std::vector<Bytes> data;
+  data.reserve(queue_.size());
   size_t bytes = 0;
-  for (const Queued& p : queue_) {
-    bytes += p.entry.size();
+  auto end = queue_.begin();
+  for (; end != queue_.end(); ++end) {
+    const auto it = pending_.find(*end);
+    if (it == pending_.end()) continue;
+    bytes += it->second.entry.size();
     if (!data.empty() && bytes > batch_bytes_max) break;
-    data.push_back(p.entry);
+    data.push_back(it->second.entry);
   }
-  auto end = queue_.begin() + static_cast<ptrdiff_t>(data.size());
-  uint64_t last = std::prev(end)->id;
+  if (data.empty()) return queue_.clear();
+  const uint64_t last = *std::prev(end);
   if (replica_.raft->is_leader()) {
     if (!replica_.raft->propose(std::move(data)).ok()) return;
   } else {
     Result<raft::ForwardId> id = replica_.raft->forward(std::move(data));
     if (!id.is_ok()) return;
-    forwarded_[*id] = {std::make_move_iterator(queue_.begin()), std::make_move_iterator(end)};
+    forwarded_[*id].assign(queue_.begin(), end);
   }
   replica_.marks.proposed(last, replica_.now());
   queue_.erase(queue_.begin(), end);
   if (!queue_.empty()) replica_.schedule_iteration();
 }
 
-// A rejection guarantees that nothing was appended. Only then may the batch be proposed again.
+// Proposals that only a leader may make are not retried: the decision may be outdated in another term.
+void Proposals::retry_submitted() {
+  retried_at_ = replica_.now();
+  forwarded_.clear();
+  std::vector<uint64_t> queued(queue_.begin(), queue_.end());
+  std::sort(queued.begin(), queued.end());
+  queue_.clear();
+  for (const auto& [deadline, id] : deadlines_) {
+    const auto it = pending_.find(id);
+    if (it == pending_.end()) continue;
+    const bool submitted = !std::binary_search(queued.begin(), queued.end(), id);
+    if (submitted && it->second.leader_only) continue;
+    retried_ += submitted;
+    queue_.push_back(id);
+  }
+  has_new_ = !queue_.empty();
+}
+
+// A rejected batch was not appended, and is submitted again.
 void Proposals::on_forwarded(const raft::ProposeReply& reply) {
   auto it = forwarded_.find(reply.id);
   if (it == forwarded_.end()) return;
   if (reply.error != raft::ProposeError::kNone) {
     for (auto p = it->second.rbegin(); p != it->second.rend(); ++p)
-      if (pending_.contains(p->id)) queue_.push_front(std::move(*p));
+      if (pending_.contains(*p)) queue_.push_front(*p);
   }
   forwarded_.erase(it);
 }
@@ -156,7 +202,7 @@ void Proposals::on_new_incarnation() {
   fail_all(err_timeout());
 }
 
-// Times out proposals. Their outcome is unknown, so they are never retried.
+// Times out proposals. Their outcome is unknown.
 void Proposals::tick() {
   io::Nanos now = replica_.now();
   while (!deadlines_.empty() && deadlines_.front().first <= now) {
@@ -166,10 +212,13 @@ void Proposals::tick() {
   }
   // Drop the deadlines of completed proposals from the front.
   while (!deadlines_.empty() && !pending_.contains(deadlines_.front().second)) deadlines_.pop_front();
-  std::erase_if(queue_, [this](const Queued& p) { return !pending_.contains(p.id); });
+  std::erase_if(queue_, [this](uint64_t id) { return !pending_.contains(id); });
   std::erase_if(forwarded_, [this](const auto& f) {
-    return std::none_of(f.second.begin(), f.second.end(), [this](const Queued& p) { return pending_.contains(p.id); });
+    return std::none_of(f.second.begin(), f.second.end(), [this](uint64_t id) { return pending_.contains(id); });
   });
+  // A connection can also be replaced without a change of Raft's state.
+  if (replica_.has_leader() && replica_.transport->connected_since(replica_.raft->leader()).value_or(0) > retried_at_)
+    retry_submitted();
 }
 
 }  // namespace fairlead::node

@@ -43,6 +43,10 @@ class Proposals {
 
   void submit();                             // called once per loop iteration
   bool has_new() const { return has_new_; }  // whether anything was proposed since submit()
+  // Queues submitted proposals again, for a new leader or a new connection. They keep their request IDs, so each is
+  // applied at most once (state/requests.h).
+  void retry_submitted();
+  uint64_t retried() const { return retried_; }
   void on_forwarded(const raft::ProposeReply& reply);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
   void on_new_incarnation();  // Called when this member's count of process starts increases. Request IDs contain it.
@@ -63,11 +67,11 @@ class Proposals {
     bool leader_only = false;
     state::Operation operation = state::kOpUnknown;
     io::Nanos since = 0;
-  };
-  struct Queued {
-    uint64_t id = 0;
     Bytes entry;
   };
+  void enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, size_t growth);
+  void store_envelope(char* to, state::EntryKind kind) const;
+  uint64_t peek_request_id() const;
   void fail(uint64_t id, const Status& reason);
 
   Replica& replica_;
@@ -78,9 +82,11 @@ class Proposals {
   std::deque<std::pair<io::Nanos, uint64_t>> deadlines_;
   size_t pending_bytes_ = 0;
   size_t client_bytes_max_ = kProposalBytesMax;
-  std::deque<Queued> queue_;  // not yet given to Raft
+  std::deque<uint64_t> queue_;  // not yet given to Raft
   bool has_new_ = false;
-  std::map<raft::ForwardId, std::vector<Queued>> forwarded_;
+  std::map<raft::ForwardId, std::vector<uint64_t>> forwarded_;  // not yet accepted or rejected by the leader
+  uint64_t retried_ = 0;
+  io::Nanos retried_at_ = 0;
   std::string payload_;  // reused, so that a put allocates only its entry
 };
 

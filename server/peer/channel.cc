@@ -55,24 +55,35 @@ void Channel::on_connected() {
 
 void Channel::send_hello() { send(kFrameHello, encode(handler_->own_hello(*this))); }
 
-Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc) {
+static Bytes sized_frame_head(uint8_t type, std::string_view head, size_t body_size, uint32_t body_crc) {
   BytesBuilder builder(kPrefixBytes + head.size());
   char* p = builder.data();
   store_fixed(p, static_cast<uint32_t>(head.size()));
-  store_fixed(p + 4, static_cast<uint32_t>(body.size()));
-  store_fixed(p + 8, body_crc != 0 || body.empty() ? body_crc : crc32c(body.view()));
+  store_fixed(p + 4, static_cast<uint32_t>(body_size));
+  store_fixed(p + 8, body_crc);
   store_fixed(p + 12, static_cast<uint32_t>(type));
   if (!head.empty()) std::memcpy(p + kPrefixBytes, head.data(), head.size());
   store_fixed(p + 16, crc32c_extend(crc32c({p, 16}), head));
   return std::move(builder).finish(kPrefixBytes + head.size());
 }
 
+Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc) {
+  return sized_frame_head(type, head, body.size(), body_crc != 0 || body.empty() ? body_crc : crc32c(body.view()));
+}
+
 bool Channel::send(uint8_t type, std::string_view head, Bytes body, uint32_t body_crc) {
+  if (body.empty()) return send_parts(type, head, {}, body_crc);
+  return send_parts(type, head, {&body, 1}, body_crc != 0 ? body_crc : crc32c(body.view()));
+}
+
+bool Channel::send_parts(uint8_t type, std::string_view head, std::span<const Bytes> body, uint32_t body_crc) {
+  size_t body_size = 0;
+  for (const Bytes& part : body) body_size += part.size();
   if (closed_ || queued_bytes_ > kQueueBytesMax) return false;
-  if (head.size() > kHeadBytesMax || body.size() > kBodyBytesMax) return false;
-  queued_bytes_ += kPrefixBytes + head.size() + body.size();
-  out_.push_back(frame_head(type, head, body, body_crc));
-  if (!body.empty()) out_.push_back(std::move(body));
+  if (head.size() > kHeadBytesMax || body_size > kBodyBytesMax) return false;
+  queued_bytes_ += kPrefixBytes + head.size() + body_size;
+  out_.push_back(sized_frame_head(type, head, body_size, body_crc));
+  for (const Bytes& part : body) out_.push_back(part);
   return true;
 }
 
@@ -171,7 +182,9 @@ void Channel::parse() {
   }
   if (closed_ || in_offset_ < in_end_) return;
   in_offset_ = in_end_ = 0;
-  if (in_.size() > kInputKeptBytes) std::string().swap(in_);
+  if (in_.size() <= kInputKeptBytes) return;
+  in_.clear();
+  in_.shrink_to_fit();
 }
 
 bool Channel::parse_frame() {

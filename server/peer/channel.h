@@ -12,6 +12,7 @@
 
 #include <deque>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -66,6 +67,8 @@ class Channel final : public io::StreamHandler {
 
   // False (and nothing queued) when the channel is closed, too much is unsent, or head or body are above their limits.
   bool send(uint8_t type, std::string_view head, Bytes body = {}, uint32_t body_crc = 0);
+  // Like send(), for a body that is the concatenation of non-empty parts. The checksum is required.
+  bool send_parts(uint8_t type, std::string_view head, std::span<const Bytes> body, uint32_t body_crc);
   void flush();  // one writev as far as the socket takes it
   void close(const Status& why);
   void abandon();  // closed without a callback: the owner is done with it

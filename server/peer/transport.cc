@@ -1,6 +1,7 @@
 #include "server/peer/transport.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/codec.h"
 #include "base/failpoint.h"
@@ -15,6 +16,7 @@ struct Transport::Peer final : ChannelHandler {
   Transport& transport;
   MemberId id;
   bool remote = false;
+  bool timed_out = false;  // the channel is being closed because the peer is silent
   std::vector<std::string> addresses;
   size_t next_address = 0;
   size_t next_snapshot_address = 0;  // retries take turns
@@ -24,6 +26,7 @@ struct Transport::Peer final : ChannelHandler {
   io::Nanos alone_since = 0;  // no channel since then
   std::string told_error;     // in the log, since the last connection
   io::Nanos told_at = 0;
+  io::Nanos dialed_at = 0;
   io::Nanos awake_since = 0;  // the end of this process's last pause
   PeerStats stats;            // of ended channels; the live one's bytes are added when asked
 
@@ -79,9 +82,11 @@ struct Transport::Peer final : ChannelHandler {
         was_connected || news ? io::LogLevel::kWarn : io::LogLevel::kDebug,
         was_connected ? "lost the connection to a peer" : "cannot connect to a peer",
         {{"remote-peer-id", hex(id.value)}, {"remote-peer-name", transport.name_of(id)}, {"error", why.message()}});
+    const bool silent = was_connected ? std::exchange(timed_out, false) : now - dialed_at >= kHandshakeTimeout;
     transport.bury(std::move(channel));
     alone_since = transport.world_.loop->now();
     if (was_connected) transport.callbacks_.on_connected(id, false);
+    if (!silent && transport.callbacks_.on_failed) transport.callbacks_.on_failed(id);
     remote ? transport.remove_peer(id) : transport.redial_later(*this);
   }
 };
@@ -175,6 +180,7 @@ void Transport::dial(Peer& peer) {
   if (peer.channel || peer.addresses.empty()) return;
   const std::string& address = peer.addresses[peer.next_address++ % peer.addresses.size()];
   peer.channel = std::make_unique<Channel>(*world_.loop, world_.net->connect(address), true, std::string(), &peer);
+  peer.dialed_at = world_.loop->now();
   peer.channel->start();
 }
 
@@ -222,8 +228,8 @@ bool Transport::send(const raft::Message& message) {
     ++peer.stats.send_failures;
     return false;
   }
-  EncodedMessage encoded = encoder_.encode(message);
-  if (!peer.channel->send(kFrameMessage, encoded.head, std::move(encoded.body), encoded.body_crc)) {
+  const MessageParts encoded = encoder_.encode_parts(message);
+  if (!peer.channel->send_parts(kFrameMessage, encoded.head, encoded.body, encoded.body_crc)) {
     ++peer.stats.send_failures;
     return false;
   }
@@ -288,6 +294,7 @@ void Transport::ping() {
     if (!peer->channel && forgotten) dial(*peer);
     if (!peer->channel || !peer->channel->established()) continue;
     if (world_.loop->now() - std::max(peer->channel->heard_at(), peer->awake_since) > kSilenceMax) {
+      peer->timed_out = true;
       silent.push_back(peer->channel.get());
     } else {
       peer->channel->send(kFramePing, now);

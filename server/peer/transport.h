@@ -53,6 +53,8 @@ struct TransportCallbacks {
   std::function<void(raft::Message)> on_message;
   std::function<void(MemberId from, std::string_view head)> on_app;
   std::function<void(MemberId, bool connected)> on_connected;
+  // A connection was closed, reset or refused, as opposed to timed out or replaced. It follows on_connected. Optional.
+  std::function<void(MemberId)> on_failed;
   std::function<void(MemberId by, const Verdict&)> on_refused;
   // An accepted snapshot connection whose handshake is done; the handler is to be set by the new owner.
   std::function<void(std::unique_ptr<Channel>)> on_snapshot_channel;

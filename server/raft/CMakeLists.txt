@@ -1,5 +1,5 @@
 fairlead_library(fairlead_raft
-  SOURCES types.cc log.cc progress.cc raft.cc follower.cc leader.cc
+  SOURCES types.cc log.cc progress.cc failover.cc raft.cc follower.cc leader.cc
   SOURCES invariants.cc
   DEPS fairlead_base)
 if(FAIRLEAD_TESTS)

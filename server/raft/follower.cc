@@ -8,6 +8,7 @@ namespace fairlead::raft {
 
 // The sender leads the current term.
 void Raft::follow(MemberId leader) {
+  failover_.end();
   if (role() != Role::kFollower) {
     become_follower(hard_.term, leader);
   } else if (leader_ != leader) {

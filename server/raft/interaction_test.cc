@@ -22,6 +22,8 @@
 //   read ID                  transfer A B                  stalled ID
 //   add-voter A ID, add-learner A ID, promote A ID, remove A ID
 //   cut A B, isolate A, heal                               the network; link A B, unlink A B: what the transports
+//   link-all                 all transports are connected  step ID [N]      steps of a failover
+//   reset A B                A's connection to B is reset
 //   take-over ID                         starts it: it goes on alone, for good
 //   report crash ID, start ID       checkpoint ID                 compact ID INDEX rewind ID INDEX          (down) its
 //   disk goes back in time: log cut behind INDEX status [ID...]           progress A                    log ID
@@ -101,6 +103,10 @@ class Script {
       Configuration config;
       for (uint64_t i = 1; i <= id(w, 1).value; ++i) config.voters.push_back(MemberId(i));
       for (MemberId voter : config.voters) cluster_.add(voter, config);
+    } else if (w[0] == "link-all") {
+      for (MemberId a : cluster_.ids())
+        for (MemberId b : cluster_.ids())
+          if (a < b) cluster_.announce(a, b, true);
     } else if (w[0] == "join") {
       cluster_.add(id(w, 1), Configuration{});
     } else if (w[0] == "newcomer") {
@@ -153,6 +159,13 @@ class Script {
       cluster_.ready(id(w, 1));
     } else if (w[0] == "settle") {
       cluster_.stabilize(list(w));
+    } else if (w[0] == "step") {
+      for (uint64_t n = w.size() > 2 ? std::stoull(w[2]) : 1; n > 0; --n) raft(w).failover_step();
+      cluster_.ready(id(w, 1));
+    } else if (w[0] == "reset") {
+      raft(w).connected(id(w, 2), false);
+      raft(w).connection_failed(id(w, 2));
+      cluster_.ready(id(w, 1));
     } else if (w[0] == "stalled") {
       raft(w).stalled();
     } else {

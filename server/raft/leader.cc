@@ -13,12 +13,21 @@ constexpr size_t kReadRoundsMax = 64;
 // Heartbeats without an answer to an Append after which a probe asks what arrived.
 constexpr uint32_t kQuietHeartbeatsMax = 3;
 
-// The value that at least a quorum has reached.
+// The value that at least a quorum has reached. Quadratic, which for a few voters is cheaper than an allocation.
 template <typename T>
-T quorum_value(std::vector<T>& values) {
-  auto nth = values.begin() + static_cast<ptrdiff_t>(values.size() / 2);
-  std::nth_element(values.begin(), nth, values.end(), std::greater<>());
-  return *nth;
+T quorum_value(const Configuration& config, MemberId self, T own, const std::vector<Progress>& peers,
+               T Progress::*field) {
+  const bool votes = config.is_voter(self);
+  T best{};
+  auto consider = [&](T value) {
+    if (value <= best) return;
+    size_t count = votes && own >= value;
+    for (const Progress& peer : peers) count += peer.*field >= value && config.is_voter(peer.id);
+    if (count >= config.quorum()) best = value;
+  };
+  consider(own);
+  for (const Progress& peer : peers) consider(peer.*field);
+  return best;
 }
 
 // 0: absent, 1: learner, 2: voter.
@@ -60,6 +69,7 @@ void Raft::become_leader() {
   CHECK(hard_durable(), "a leader's term must be durable");
   Leader& self = state_.emplace<Leader>();
   leader_ = id();
+  failover_.end();
   election_elapsed_ = 0;
   read_sent_ = read_done_;
   sync_peers();
@@ -140,6 +150,7 @@ Result<Proposed> Raft::propose_config(const Configuration& next, Bytes context) 
 void Raft::on_propose(const Message& m, Propose& p) {
   if (p.data.empty()) return;
   Proposed result = propose(std::move(p.data));
+  if (Progress* peer = find_peer(m.from); peer && result.ok()) peer->await(result.first_index, log_.last_index());
   send(m.from, ProposeReply{p.id, result.error, result.term, result.first_index});
 }
 
@@ -263,16 +274,7 @@ void Raft::on_heartbeat_reply(const Message& m, const HeartbeatReply& r) {
 
 // What a majority of the voters of this configuration holds.
 Index Raft::reached(const Configuration& by) const {
-  auto& self = std::get<Leader>(state_);
-  std::vector<Index> matches;
-  matches.reserve(by.voters.size());
-  for (MemberId voter : by.voters) {
-    auto at = std::lower_bound(self.peers.begin(), self.peers.end(), voter,
-                               [](const Progress& p, MemberId m) { return p.id < m; });
-    bool known = at != self.peers.end() && at->id == voter;
-    matches.push_back(voter == id() ? durable_ : known ? at->match : Index());
-  }
-  return quorum_value(matches);
+  return quorum_value(by, id(), durable_, std::get<Leader>(state_).peers, &Progress::match);
 }
 
 // An entry commits by a majority of the configuration in force. A configuration's own entry, with all before it, also
@@ -405,13 +407,7 @@ void Raft::note_read_ack(Progress& peer, ReadId read_id) {
 
 void Raft::finish_reads() {
   auto& self = std::get<Leader>(state_);
-  std::vector<ReadId> acked;
-  acked.reserve(config().voters.size());
-  if (config().is_voter(id())) acked.push_back(self.barrier);
-  for (const Progress& peer : self.peers) {
-    if (!peer.learner) acked.push_back(peer.read_acked);
-  }
-  ReadId confirmed = quorum_value(acked);
+  const ReadId confirmed = quorum_value(config(), id(), self.barrier, self.peers, &Progress::read_acked);
   while (!self.rounds.empty() && self.rounds.front().barrier <= confirmed) {
     ReadRound round = std::move(self.rounds.front());
     self.rounds.pop_front();
@@ -419,7 +415,10 @@ void Raft::finish_reads() {
       read_done_ = round.local;
       out_.reads.push_back({round.local, round.index});
     }
-    for (auto& [member, read_id] : round.followers) send(member, ReadIndexReply{read_id, round.index});
+    for (auto& [member, read_id] : round.followers) {
+      if (Progress* peer = find_peer(member)) peer->await(round.index, round.index);
+      send(member, ReadIndexReply{read_id, round.index});
+    }
   }
 }
 
@@ -480,11 +479,21 @@ void Raft::send_append(Progress& peer, Entries entries) {
   send(peer.id, Append{prev, *log_.term_at(prev), commit_, peer.acked_max, self.barrier, std::move(entries)});
 }
 
+// A message that carries only the commit index costs a system call here and a wakeup there. While more entries are
+// about to commit, it is sent only if a request on that member waits for it. Otherwise the index goes with the next
+// append or heartbeat, or when the last entry commits.
+bool Raft::commit_notice_due(const Progress& peer) const {
+  const Index commit = std::min(commit_, peer.match);
+  if (peer.commit_sent >= commit) return false;
+  const bool awaited = peer.commit_sent < peer.awaited_last && commit >= peer.awaited_first;
+  return awaited || commit_ == log_.last_index() || peer.commit_sent < config_index();
+}
+
 void Raft::send_heartbeat_if_due(Progress& peer) {
   auto& self = std::get<Leader>(state_);
   Index commit = std::min(commit_, peer.match);
   bool barrier = !peer.learner && peer.read_sent < self.barrier;
-  if (!self.heartbeat_due && !barrier && peer.commit_sent >= commit) return;
+  if (!self.heartbeat_due && !barrier && !commit_notice_due(peer)) return;
   peer.commit_sent = std::max(peer.commit_sent, commit);
   peer.read_sent = self.barrier;
   send(peer.id, Heartbeat{commit, peer.acked_max, self.barrier, self.heartbeat_due || barrier});

@@ -1,5 +1,7 @@
 #include "server/raft/progress.h"
 
+#include <algorithm>
+
 namespace fairlead::raft {
 
 std::string_view progress_state_name(ProgressState state) {
@@ -12,6 +14,12 @@ std::string_view progress_state_name(ProgressState state) {
       return "snapshot";
   }
   return "?";
+}
+
+void Progress::await(Index first, Index last) {
+  if (last <= commit_sent) return;
+  awaited_first = awaited_last <= commit_sent ? first : std::min(awaited_first, first);
+  awaited_last = std::max(awaited_last, last);
 }
 
 void Progress::become_probe(Index from) {

@@ -60,6 +60,9 @@ struct Progress {
   Index commit_sent;  // highest commit index told
   ReadId read_sent;   // highest barrier sent
   ReadId read_acked;  // highest barrier confirmed
+  // Requests on that member wait for the commit of entries in this range.
+  Index awaited_first;
+  Index awaited_last;
   Inflights inflights;
   bool paused = false;  // probe: an Append is on its way
   Index probe_last;     // its last entry, and their bytes: if it is accepted they need not be sent again
@@ -69,6 +72,7 @@ struct Progress {
   bool lost = false;
   uint32_t quiet_heartbeats = 0;  // since the last answer to an Append
 
+  void await(Index first, Index last);
   void become_probe(Index from);
   void become_replicate();  // from match, or from what an accepted probe carried
   void become_snapshot();

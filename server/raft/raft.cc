@@ -82,12 +82,14 @@ SoftState Raft::soft_state() const { return {role(), leader_, hard_.term}; }
 void Raft::set_term(Term term, MemberId vote) {
   CHECK(term > hard_.term || (term == hard_.term && (!hard_.vote || hard_.vote == vote)),
         "the term must not decrease, and the vote must not change within a term");
+  if (term > hard_.term) failover_.on_new_term();
   hard_ = {term, vote};
   vote_reply_due_ = MemberId();
 }
 
 // splitmix64: small, and equal on every machine.
 void Raft::reset_election_timer() {
+  if (failover_.suspect()) return;  // early pre-votes must not postpone the regular election
   uint64_t z = (jitter_state_ += 0x9E3779B97F4A7C15ull);
   z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9ull;
   z = (z ^ (z >> 27)) * 0x94D049BB133111EBull;
@@ -137,6 +139,46 @@ void Raft::campaign() {
   count_votes();
 }
 
+void Raft::connection_failed(MemberId member) {
+  if (member == id()) return;
+  if (member == leader_) {
+    if (!failover_.begin(leader_)) return;
+    leader_ = MemberId();
+    dirty_ = true;
+    return schedule_early_campaign();
+  }
+  // The member that was about to become leader has failed too.
+  if (member == failover_.preferred()) schedule_early_campaign();
+}
+
+void Raft::schedule_early_campaign() {
+  if (!promotable()) return;
+  uint32_t rank = 0;
+  for (MemberId voter : config().voters)
+    rank += voter < id() && voter != failover_.suspect() && sorted_contains(connected_, voter);
+  failover_.schedule({id(), log_.last_term(), log_.last_index()}, rank);
+  campaign_if_due();
+}
+
+void Raft::campaign_if_due() {
+  if (failover_.take_due_campaign() && promotable()) campaign();
+}
+
+void Raft::failover_step() {
+  failover_.step();
+  campaign_if_due();
+}
+
+// Returns whether too many of the connected voters have rejected this candidate for it to win.
+bool Raft::is_split(const Votes& votes) const {
+  size_t possible = 0;
+  for (MemberId voter : config().voters) {
+    const bool rejected = std::find(votes.rejected.begin(), votes.rejected.end(), voter) != votes.rejected.end();
+    possible += voter == id() || (sorted_contains(connected_, voter) && !rejected);
+  }
+  return !votes.rejected.empty() && possible < config().quorum();
+}
+
 void Raft::request_votes() {
   auto& candidate = std::get<Candidate>(state_);
   candidate.requests_sent = true;
@@ -155,6 +197,10 @@ void Raft::count_votes() {
     return static_cast<size_t>(std::count_if(ids.begin(), ids.end(), [&](MemberId m) { return config().is_voter(m); }));
   };
   if (count(votes.granted) >= config().quorum()) return pre ? become_candidate(false) : become_leader();
+  if (!pre && failover_.active() && is_split(votes)) {
+    become_follower(hard_.term, MemberId());
+    return schedule_early_campaign();
+  }
   if (count(votes.rejected) > config().voters.size() - config().quorum()) become_follower(hard_.term, MemberId());
 }
 
@@ -185,6 +231,7 @@ void Raft::connected(MemberId member, bool is_connected) {
 }
 
 void Raft::tick() {
+  failover_.tick();
   if (is_leader()) return tick_leader();
   ++election_elapsed_;
   if (read_requested_ > read_done_ && ++read_retry_elapsed_ > options_.election_ticks / 2) {
@@ -193,6 +240,7 @@ void Raft::tick() {
     dirty_ = true;
   }
   if (election_elapsed_ < election_timeout_) return;
+  failover_.end();
   if (promotable()) {
     campaign();
   } else if (leader_) {
@@ -202,6 +250,7 @@ void Raft::tick() {
 }
 
 void Raft::stalled() {
+  failover_.end();
   if (!is_leader()) reset_election_timer();
 }
 
@@ -237,7 +286,7 @@ bool Raft::term_admits(const Message& m) {
   if (auto* vote = std::get_if<Vote>(&m.body)) {
     // Who hears from a leader does not help to replace it (4.2.3); else a member that was cut off would disturb.
     bool leader_is_alive = leader_ && election_elapsed_ < options_.election_ticks;
-    if (leader_is_alive && !vote->transfer) return false;
+    if (leader_is_alive && !vote->transfer && !PLANTED(kMinorityDeposesLeader)) return false;
     if (vote->pre) return true;
   }
   if (auto* reply = std::get_if<VoteReply>(&m.body); reply && reply->pre && reply->granted) return true;
@@ -253,10 +302,29 @@ void Raft::answer_stale(const Message& m) {
 }
 
 void Raft::on_vote(const Message& m, const Vote& v) {
+  // The sender is already in a later term, so the candidate that this member preferred in its own term is outdated.
+  if (v.pre && failover_.active() && m.term > hard_.term + 1) become_follower(m.term - 1, MemberId());
+  // The sender may have ignored this candidate's request before its own connection to the leader failed.
+  const auto* self = std::get_if<Candidate>(&state_);
+  if (self && self->requests_sent && v.pre && m.term == hard_.term && failover_.active())
+    send(m.from, Vote{.last_index = log_.last_index(), .last_term = log_.last_term()});
   bool free = hard_.vote == m.from || (!hard_.vote && !leader_) || (v.pre && m.term > hard_.term);
   bool up_to_date = v.last_term > log_.last_term() ||
                     (v.last_term == log_.last_term() && v.last_index >= log_.last_index());  // 3.6.1
   bool granted = free && up_to_date && !lost();
+  const Candidacy candidate{m.from, v.last_term, v.last_index};
+  const bool undecided = failover_.active() && !failover_.preferred() && role() == Role::kFollower;
+  if (v.pre && m.term > hard_.term && failover_.active()) {
+    if (undecided && !up_to_date) schedule_early_campaign();
+    if (!failover_.support(candidate)) {
+      granted = false;
+      campaign_if_due();
+    } else if (role() == Role::kPreCandidate) {
+      become_follower(hard_.term, MemberId());
+    }
+  } else if (!v.pre && undecided) {
+    failover_.support(candidate);  // so that connection_failed() notices if it fails
+  }
   if (!granted) return send(m.from, VoteReply{.pre = v.pre});
   if (v.pre) return send_at(m.term, m.from, VoteReply{.pre = true, .granted = true});
   set_term(hard_.term, m.from);
@@ -432,6 +500,18 @@ Ready Raft::ready() {
   hand_out_write();
   if (SoftState now = soft_state(); now != soft_reported_) out_.soft_state = soft_reported_ = now;
   return std::exchange(out_, Ready());
+}
+
+void Raft::recycle(Ready used) {
+  auto reuse = [](auto& from, auto& to) {
+    from.clear();
+    if (to.empty()) to.swap(from);
+  };
+  reuse(used.messages, out_.messages);
+  reuse(used.to_append, out_.to_append);
+  reuse(used.committed, out_.committed);
+  reuse(used.reads, out_.reads);
+  reuse(used.forwarded, out_.forwarded);
 }
 
 }  // namespace fairlead::raft

@@ -11,6 +11,7 @@
 //   durable.
 //   - Entries of earlier terms commit only together with one of the leader's own term (3.6.2).
 //   - Pre-vote (9.6), check-quorum and leader stickiness (4.2.3, 6.2) are always on.
+//     Stickiness ends early on a follower whose own connection to the leader fails (failover.h).
 //   - Reads (6.4): one barrier covers all reads asked for since the last; it rides on appends that go out anyway, else
 //   on
 //     one heartbeat round; no read is answered before the leader committed in its own term. Followers ask the leader.
@@ -39,6 +40,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "server/raft/failover.h"
 #include "server/raft/log.h"
 #include "server/raft/progress.h"
 #include "server/raft/roles.h"
@@ -206,11 +208,17 @@ class Raft {
   void stalled();
   // The transport has, or has lost, a connection to a member.
   void connected(MemberId member, bool is_connected);
+  // A connection to the member was closed, reset or refused; a timeout does not count. Starts a failover if the member
+  // is the leader.
+  void connection_failed(MemberId member);
+  // Call this kFailoverStepsPerTick times per tick while failover().active().
+  void failover_step();
 
   // --- output ---
 
   bool has_ready() const { return dirty_; }
   Ready ready();
+  void recycle(Ready used);  // optional: later outputs reuse its memory
 
   // --- looking ---
 
@@ -221,6 +229,7 @@ class Raft {
   Term term() const { return hard_.term; }
   MemberId vote() const { return hard_.vote; }
   MemberId leader() const { return leader_; }
+  const Failover& failover() const { return failover_; }
   Index commit() const { return commit_; }
   Index applied_index() const { return applied_; }
   Index last_index() const { return log_.last_index(); }
@@ -263,6 +272,9 @@ class Raft {
   void reset_election_timer();
   bool promotable() const;
   void campaign();
+  void schedule_early_campaign();
+  void campaign_if_due();
+  bool is_split(const Votes& votes) const;
   void request_votes();
   void count_votes();
   bool quorum_connected() const;
@@ -312,6 +324,7 @@ class Raft {
   void send_to_peers();
   void send_entries(Progress& peer);
   bool may_send(const Progress& peer) const;
+  bool commit_notice_due(const Progress& peer) const;
   void send_heartbeat_if_due(Progress& peer);
   void send_append(Progress& peer, Entries entries);
 
@@ -347,6 +360,7 @@ class Raft {
   MemberId leader_;
   uint32_t election_elapsed_ = 0;
   uint32_t election_timeout_ = 0;
+  Failover failover_{options_.election_ticks};
   std::vector<MemberId> connected_;  // sorted
   Index lost_floor_;                 // acknowledged once, missing now: silent until held again
   bool needs_snapshot_ = false;      // joined with nothing: takes no entries before a snapshot

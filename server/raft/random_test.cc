@@ -80,6 +80,7 @@ class RandomRun {
       at -= is_hit ? 0 : weight;
       return is_hit;
     };
+    if (chance(20)) cluster_.raft(id).failover_step();
     if (hit(w_.tick)) return cluster_.raft(id).tick();
     if (hit(w_.ready)) return void(cluster_.ready(id));
     if (hit(w_.network)) return network();
@@ -162,6 +163,8 @@ class RandomRun {
 
   void crash(MemberId id) {
     ++counters_.crashes;
+    for (MemberId other : cluster_.ids())
+      if (cluster_.is_up(other) && chance(70)) cluster_.raft(other).connection_failed(id);
     cluster_.crash(id);
     for (MemberId other : cluster_.ids()) {
       if (other != id && cluster_.is_up(other) && chance(50)) cluster_.raft(other).connected(id, false);

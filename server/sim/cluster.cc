@@ -228,6 +228,9 @@ void Cluster::collect(const Machine& member) {
   if (!member.node) return;
   const node::Stats& stats = member.node->stats();
   counters_->elections += stats.elections_won;
+  counters_->early_elections += member.node->raft().failover().stats().elections;
+  counters_->failovers_limited += member.node->raft().failover().stats().limited;
+  counters_->proposals_retried += member.node->proposals().retried();
   counters_->snapshots_installed += stats.snapshots_installed;
   counters_->checkpoints += stats.checkpoints;
   counters_->cold_reads += stats.cold_reads;

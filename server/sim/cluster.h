@@ -62,6 +62,10 @@ struct ClusterConfig {
 
 struct Counters {
   uint64_t elections = 0;
+  uint64_t early_elections = 0;  // counted by each member that took part
+  uint64_t failovers_limited = 0;
+  uint64_t late_renewals = 0;  // answered by a leader that already had a successor
+  uint64_t proposals_retried = 0;
   uint64_t kills = 0;
   uint64_t power_cuts = 0;
   uint64_t crash_points = 0;
@@ -150,6 +154,8 @@ void for_each_counter(Counters& c, F&& f) {
   f("replacements begun", c.replacements);
   f("operations over gRPC", c.ops_bytes);
   f("reads of trimmed versions", c.reads_below_floor);
+  f("early elections", c.early_elections), f("failovers limited", c.failovers_limited);
+  f("renewals by deposed leaders", c.late_renewals), f("proposals retried", c.proposals_retried);
   f("proposals repeated", c.proposals_repeated);
   f("messages lost", c.messages_lost), f("operations ok", c.ops_ok), f("operations failed", c.ops_failed);
   f("operations unknown", c.ops_unknown), f("watch events", c.watch_events), f("compactions", c.compactions);

@@ -20,7 +20,7 @@ void Nemesis::plan_next() {
 }
 
 void Nemesis::act() {
-  switch (prng_.below(20)) {
+  switch (prng_.below(22)) {
     case 0:
     case 1:
     case 2:
@@ -53,6 +53,10 @@ void Nemesis::act() {
       return isolate_long();
     case 18:
       return disturb_messages();
+    case 19:
+      return reject();
+    case 20:
+      return flap();
     default:
       if (with_wipe_ && !wiped_) return wipe();
       return end_one();
@@ -169,6 +173,31 @@ void Nemesis::reset() {
   size_t a = any(), b = (a + 1 + prng_.below(kMembers - 1)) % kMembers;
   say("break connections of " + Cluster::name(a) + " and " + Cluster::name(b));
   cluster_->world().reset_connections(cluster_->host(a), cluster_->host(b));
+}
+
+// One or both of the others reject a member that keeps running.
+void Nemesis::reject() {
+  ++counters_->resets;
+  const size_t member = leader_or_any();
+  for (size_t other = 0; other < kMembers; ++other) {
+    if (other == member || prng_.chance(0.25)) continue;
+    say(Cluster::name(other) + " rejects " + Cluster::name(member));
+    cluster_->world().reject_connections(cluster_->host(other), cluster_->host(member));
+  }
+  cluster_->world().scheduler().after(prng_.between(10, 4000) * kMillisecond, nullptr, "nemesis.heal",
+                                      [this] { heal(); });
+}
+
+void Nemesis::flap() {
+  ++counters_->resets;
+  const size_t member = leader_or_any();
+  say("connections of " + Cluster::name(member) + " flap");
+  for (int i = 0; i < 8; ++i) {
+    cluster_->world().scheduler().after(prng_.between(0, 1500) * kMillisecond, nullptr, "nemesis.flap", [this, member] {
+      for (size_t other = 0; other < kMembers && !calm_; ++other)
+        if (other != member) cluster_->world().reset_connections(cluster_->host(member), cluster_->host(other));
+    });
+  }
 }
 
 void Nemesis::pause() {

@@ -39,6 +39,8 @@ class Nemesis {
   void heal();
   void clog();
   void reset();
+  void reject();
+  void flap();
   void pause();
   void slow_disk();
   void transfer();

@@ -9,6 +9,7 @@
 #include "base/planted.h"
 #include "server/sim/checker.h"
 #include "server/sim/disk_trouble.h"
+#include "server/sim/failovers.h"
 #include "server/sim/guests.h"
 #include "server/sim/kept_versions.h"
 #include "server/sim/mishaps.h"
@@ -555,6 +556,7 @@ SeedResult run_seed(uint64_t seed, bool trace) {
     result.hash ^= mishap.hash();
     result.events += mishap.events();
   }
+  if (result.wrong.empty()) run_failover_scenario(seed, trace, result);
   if (result.wrong.empty() && KeptVersions::runs_in(seed)) {
     KeptVersions kept(seed, trace, &result.counters);
     result.wrong = kept.run();

@@ -67,6 +67,7 @@ struct SimNetwork::Impl {
   std::set<HostId> dark;  // machines without power: they answer nothing
   std::map<std::pair<HostId, std::string>, SimListener*> listeners;
   std::set<std::pair<HostId, HostId>> cut_links;
+  std::set<std::pair<HostId, HostId>> rejected_links;
   std::map<std::pair<HostId, HostId>, Nanos> clogs;
   std::vector<std::weak_ptr<Connection>> connections;
   uint64_t next_port = 40000;
@@ -277,7 +278,7 @@ void SimNetwork::Impl::try_connect(const std::shared_ptr<Connection>& c, const s
     return;
   }
   auto it = listeners.find({server.host, port_of(address)});
-  if (it == listeners.end()) {
+  if (it == listeners.end() || rejected_links.contains({client.host, server.host})) {
     ++stats.refused;
     scheduler->after(delay(server.host, client.host), client.life, "net.refused", [this, c, address] {
       fail_connect(c, unavailable("connect " + address + ": connection refused"));
@@ -550,16 +551,24 @@ void SimNetwork::clog(HostId from, HostId to, Nanos extra) {
 }
 void SimNetwork::heal_all() {
   impl_->cut_links.clear();
+  impl_->rejected_links.clear();
   impl_->clogs.clear();
 }
 
-void SimNetwork::reset(HostId a, HostId b) {
+void SimNetwork::reject(HostId host, HostId other) {
+  impl_->rejected_links.emplace(host, other);
+  impl_->rejected_links.emplace(other, host);
+  reset(host, other, true);
+}
+
+void SimNetwork::reset(HostId a, HostId b, bool only_at_a) {
   std::erase_if(impl_->connections, [](const auto& weak) { return weak.expired(); });
   for (const auto& weak : impl_->connections) {
     std::shared_ptr<Connection> c = weak.lock();
     HostId x = c->sides[0].host, y = c->sides[1].host;
     if (!c->established || !((x == a && y == b) || (x == b && y == a))) continue;
     for (int i = 0; i < 2; ++i) {
+      if (only_at_a && c->sides[i].host != a) continue;
       if (!c->sides[i].closed && !c->sides[i].vanished) impl_->deliver(c, i, {Piece::Kind::kReset, 0, ""});
     }
   }

@@ -146,7 +146,8 @@ class SimNetwork {
   bool link_up(HostId from, HostId to) const;
   void clog(HostId from, HostId to, Nanos extra);
   void heal_all();
-  void reset(HostId a, HostId b);
+  void reset(HostId a, HostId b, bool only_at_a = false);
+  void reject(HostId host, HostId other);
   const NetStats& stats() const;
 
   struct Impl;

@@ -166,6 +166,7 @@ bool SimWorld::link_up(HostId from, HostId to) const { return impl_->network.lin
 void SimWorld::clog_link(HostId from, HostId to, Nanos extra) { impl_->network.clog(from, to, extra); }
 void SimWorld::heal_all_links() { impl_->network.heal_all(); }
 void SimWorld::reset_connections(HostId a, HostId b) { impl_->network.reset(a, b); }
+void SimWorld::reject_connections(HostId host, HostId other) { impl_->network.reject(host, other); }
 const NetStats& SimWorld::net_stats() const { return impl_->network.stats(); }
 
 void SimWorld::set_log(LogLevel level, bool print) {

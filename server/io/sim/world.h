@@ -83,6 +83,9 @@ class SimWorld {
   void clog_link(HostId from, HostId to, Nanos extra_delay);  // 0 = as usual
   void heal_all_links();
   void reset_connections(HostId a, HostId b);  // breaks them at both ends
+  // Acts like a rejecting firewall on `host` until heal_all_links(). Connections with `other` are reset, which `other`
+  // notices only when it sends. New ones are refused in both directions.
+  void reject_connections(HostId host, HostId other);
   const NetStats& net_stats() const;
 
   // What processes log. Lines at or above `level` are kept (the last kLogLinesKept) and printed if set to.

@@ -1,0 +1,226 @@
+#include "server/sim/failovers.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <string>
+
+#include "server/sim/cluster.h"
+
+namespace fairlead::sim {
+namespace {
+
+using io::kMillisecond;
+using io::kSecond;
+
+class FailoverScenario {
+ public:
+  FailoverScenario(uint64_t seed, bool trace, SeedResult& result)
+      : result_(result), prng_(seed ^ 0xFA110), cluster_(seed, config(), &result.counters) {
+    cluster_.trace = trace;
+    if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
+    cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { fail("a member exited: " + g.why.to_string()); };
+  }
+
+  void run(uint64_t seed) {
+    using S = FailoverScenario;
+    constexpr void (S::*kFaults[])() = {&S::kill_leader,   &S::cut_power,    &S::break_link,
+                                        &S::flap_follower, &S::flap_leaders, &S::renew_on_deposed_leader};
+    form();
+    if (ok()) (this->*kFaults[seed % std::size(kFaults)])();
+    cluster_.world().heal_all_links();
+    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
+    expect("the cluster did not recover", [this] { return pending_ == 0 && settled(); });
+    if (ok() && cluster_.node(leader_)->keyspace().revision() != 1 + writes_) fail("a write was lost or applied twice");
+    result_.hash ^= cluster_.world().scheduler().trace_hash();
+    result_.events += cluster_.world().scheduler().events_run();
+  }
+
+ private:
+  static constexpr int64_t kLongLease = 1, kShortLease = 2, kShortTtl = 8;
+
+  ClusterConfig config() const {
+    ClusterConfig c;
+    c.election = election_;
+    return c;
+  }
+
+  void form() {
+    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
+    expect("the members did not form a cluster", [this] { return settled(); });
+    grant(kLongLease, 3600);
+    if (!ok()) return;
+    const MemberId to = cluster_.node(prng_.below(kMembers))->member_id();
+    cluster_.in_turn(leader_,
+                     [to, done = track("MoveLeader")](node::Node& node) { node.leadership().move_leader(to, done); });
+    cluster_.world().run_for(kSecond);
+    expect("leadership did not move", [this] { return pending_ == 0 && settled(); });
+  }
+
+  void kill_leader() {
+    send_requests(follower(0));
+    send_requests(follower(1));
+    const Term before = term();
+    cluster_.end(leader_, io::sim::End::kKill);
+    if (prng_.chance(0.5)) cluster_.start(leader_);
+    if (!wait(before_timeout(), [&] { return pending_ == 0 && cluster_.leader() >= 0 && term() > before; }))
+      fail("a killed leader was not replaced before the election timeout");
+  }
+
+  void cut_power() {
+    const Term before = term();
+    cluster_.end(leader_, io::sim::End::kPowerCut);
+    if (wait(before_timeout(), [&] { return term() > before; })) fail("a silent failure caused an early election");
+    expect("a silent leader was not replaced", [this] { return cluster_.leader() >= 0; });
+  }
+
+  void break_link() {
+    const Term before = term();
+    const size_t member = follower(prng_.below(2));
+    if (prng_.chance(0.5)) send_requests(member);
+    cluster_.world().reject_connections(cluster_.host(member), cluster_.host(leader_));
+    if (wait(2 * election_, [&] { return term() > before; })) fail("one broken link deposed a live leader");
+  }
+
+  void flap_follower() {
+    const Term before = term();
+    const size_t member = follower(prng_.below(2));
+    for (int i = 0; i < 10; ++i) {
+      if (prng_.chance(0.5)) send_requests(member);
+      cluster_.world().reset_connections(cluster_.host(member), cluster_.host(leader_));
+      if (prng_.chance(0.5)) reset_all(member);
+      cluster_.world().run_for(prng_.between(1, 200) * kMillisecond);
+    }
+    if (term() > before) return fail("a flapping follower deposed a live leader");
+    cluster_.world().run_for(kSecond);
+    expect("the follower did not reconnect", [this] { return settled(); });
+    if (ok()) kill_leader();  // the flapping must not have used up the rate limit
+  }
+
+  void flap_leaders() {
+    size_t changes = 0;
+    for (const io::Nanos end = cluster_.now() + raft::kFailoverTimeouts * election_; ok() && cluster_.now() < end;) {
+      const size_t before = leader_;
+      send_requests(prng_.below(kMembers));
+      reset_all(leader_);
+      cluster_.world().run_for(100 * kMillisecond);
+      expect("no leader after a reset", [this] { return settled(); });
+      changes += leader_ != before;
+    }
+    // Each election counts at least toward its winner's limit.
+    if (changes > kMembers * (raft::kFailoverBurst + 1))
+      fail("resets deposed " + std::to_string(changes) + " live leaders within one period of the rate limit");
+  }
+
+  // The followers confirm the leader's read barrier, and elect a successor before the leader reads their replies.
+  void renew_on_deposed_leader() {
+    grant(kShortLease, kShortTtl);
+    const io::Nanos pause = election_ * prng_.between(40, 130) / 100;
+    cluster_.in_turn(leader_, [this, pause](node::Node& node) {
+      node.lessor().keep_alive(kShortLease, [this, &node](const Status& status, int64_t ttl) {
+        if (!status.is_ok() || ttl == 0) return;
+        renewed_at_ = cluster_.now();
+        result_.counters.late_renewals += node.raft().term() < term();
+      });
+      cluster_.world().pause(cluster_.host(leader_), pause);
+    });
+    cluster_.world().run_for(20 * kMillisecond);
+    for (size_t i = 0; i < 2; ++i)
+      cluster_.world().reject_connections(cluster_.host(follower(i)), cluster_.host(leader_));
+    expect("a lease did not expire", [this] { return !cluster_.node(follower(0))->keyspace().lease(kShortLease); });
+    const io::Nanos lasted = cluster_.now() - renewed_at_;
+    if (lasted < kShortTtl * kSecond)
+      fail("a lease of " + std::to_string(kShortTtl) + " s expired " + std::to_string(lasted / kMillisecond) +
+           " ms after a renewal");
+  }
+
+  void grant(int64_t id, int64_t ttl) {
+    cluster_.in_turn(leader_, [id, ttl, done = track("a grant")](node::Node& node) {
+      node.lessor().grant(id, ttl, [done](const Status& status, const mvcc::ApplyResult*) { done(status); });
+    });
+    expect("a lease was not granted", [this] { return pending_ == 0 && settled(); });
+  }
+
+  // Returns while the requests are at a random stage.
+  void send_requests(size_t member) {
+    ++writes_;
+    cluster_.in_turn(member, [this, written = track("a write")](node::Node& node) {
+      mvcc::PutRequest put;
+      put.key = "key";
+      node.propose(put, [written](const Status& status, const mvcc::ApplyResult*) { written(status); });
+      node.barrier().wait(track("a read"));
+      node.lessor().keep_alive(kLongLease,
+                               [done = track("a renewal")](const Status& status, int64_t) { done(status); });
+    });
+    cluster_.world().run_for(prng_.between(0, 1500) * io::kMicrosecond);
+  }
+
+  // Returns the callback of a request that must succeed.
+  node::Done track(const char* request) {
+    ++pending_;
+    return [this, request](const Status& status) {
+      --pending_;
+      if (!status.is_ok()) fail(std::string(request) + " failed: " + status.to_string());
+    };
+  }
+
+  void reset_all(size_t member) {
+    for (size_t other = 0; other < kMembers; ++other)
+      if (other != member) cluster_.world().reset_connections(cluster_.host(member), cluster_.host(other));
+  }
+
+  // Returns whether all members follow one leader and have applied its log. Updates leader_.
+  bool settled() {
+    if (cluster_.leader() < 0) return false;
+    leader_ = static_cast<size_t>(cluster_.leader());
+    const raft::Raft& leader = cluster_.node(leader_)->raft();
+    for (size_t m = 0; m < kMembers; ++m) {
+      const node::Node* node = cluster_.node(m);
+      if (!node || !node->published() || node->raft().leader() != leader.id() || node->applied() != leader.last_index())
+        return false;
+    }
+    return true;
+  }
+
+  Term term() {
+    Term highest;
+    for (size_t m = 0; m < kMembers; ++m)
+      if (const node::Node* node = cluster_.node(m)) highest = std::max(highest, node->raft().term());
+    return highest;
+  }
+
+  bool wait(io::Nanos limit, const std::function<bool()>& condition) {
+    for (const io::Nanos end = cluster_.now() + limit; ok() && cluster_.now() < end;) {
+      if (condition()) return true;
+      cluster_.world().run_for(5 * kMillisecond);
+    }
+    return false;
+  }
+  void expect(const char* otherwise, const std::function<bool()>& condition) {
+    if (!wait(120 * kSecond, condition)) fail(otherwise);
+  }
+  void fail(const std::string& what) {
+    if (ok())
+      result_.wrong = "failover, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
+  }
+  bool ok() const { return result_.wrong.empty(); }
+  size_t follower(size_t i) const { return (leader_ + 1 + i) % kMembers; }
+  io::Nanos before_timeout() const { return election_ - 4 * config().heartbeat; }
+
+  SeedResult& result_;
+  io::sim::Prng prng_;
+  const io::Nanos election_ = prng_.between(2, 5) * kSecond;  // far above the slowest simulated sync
+  size_t leader_ = 0;
+  size_t pending_ = 0;
+  int64_t writes_ = 0;
+  io::Nanos renewed_at_ = 0;
+  Cluster cluster_;
+};
+
+}  // namespace
+
+void run_failover_scenario(uint64_t seed, bool trace, SeedResult& result) {
+  FailoverScenario(seed, trace, result).run(seed);
+}
+
+}  // namespace fairlead::sim
