@@ -34,6 +34,8 @@ Result<io::World> world_of(io::RealWorld& real, const Options& options) {
   static std::unique_ptr<tls::Net> net;
   tls::Config config;
   config.trusted_ca_file = options.ca_file;
+  config.cert_file = options.cert_file;
+  config.key_file = options.key_file;
   ASSIGN_OR_RETURN(auto context, tls::Context::create(world, config));
   auto gate = std::make_shared<tls::Gate>(world.workers);
   net = std::make_unique<tls::Net>(*world.loop, *world.net, [context, gate]() -> Result<tls::DialOptions> {
@@ -116,6 +118,10 @@ int main(int argc, char** argv) {
                                                      {"crowd", bench::run_crowd},
                                                      {"gateway-put", bench::run_gateway},
                                                      {"gateway-read", bench::run_gateway},
+                                                     {"kubernetes", bench::run_kubernetes},
+                                                     {"kubernetes-fill", bench::run_kubernetes},
+                                                     {"kubernetes-saturate", bench::run_kubernetes},
+                                                     {"kubernetes-trial", bench::run_kubernetes},
                                                      {"leases", bench::run_leases},
                                                      {"list", bench::run_list},
                                                      {"watch", bench::run_watch},

@@ -34,6 +34,7 @@ Result<std::string> run_authenticate(io::RealWorld& world, const Options& option
 Result<std::string> run_connect(io::RealWorld& world, const Options& options);
 Result<std::string> run_crowd(io::RealWorld& world, const Options& options);
 Result<std::string> run_gateway(io::RealWorld& world, const Options& options);  // gateway-*, v2-set
+Result<std::string> run_kubernetes(io::RealWorld& world, const Options& options);
 Result<std::string> run_leases(io::RealWorld& world, const Options& options);
 Result<std::string> run_list(io::RealWorld& world, const Options& options);
 Result<std::string> run_watch_lists(io::RealWorld& world, const Options& options);

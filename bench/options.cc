@@ -47,11 +47,20 @@ std::string help_text() {
          "  watch-bursts  like watch, with --in-flight puts at a time\n"
          "  watch-lists   measure watch and read latency on a connection with --in-flight lists of --page keys\n"
          "  first-read    retry until a linearizable read succeeds, and print the time (CLOCK_MONOTONIC)\n"
+         "  kubernetes-fill\n"
+         "                create or delete keys under /registry/ until they match a cluster of --nodes nodes\n"
+         "  kubernetes    run kubernetes-fill, then send the requests of its API servers at a fixed rate\n"
+         "  kubernetes-saturate\n"
+         "                like kubernetes, but as fast as --in-flight writes at a time allow\n"
+         "  kubernetes-trial\n"
+         "                like kubernetes, with an API server restart and a leader that the caller kills\n"
          "  zookeeper-fill, zookeeper-put, zookeeper-read\n"
          "                run fill, put or read against ZooKeeper; --consistency l sends a sync before each read\n"
          "flags: --connections N --in-flight N --seconds S --warmup S --keys N --key-bytes N --value-bytes N\n"
          "       --cacert FILE (TLS) --user NAME:PASSWORD (token) --consistency l|s --watchers N --streams N\n"
-         "       --leases N --page N --prefix KEY --timeout S --pids PID,...\n";
+         "       --leases N --page N --prefix KEY --timeout S --pids PID,...\n"
+         "       --cert FILE --key FILE --nodes N --cycle S --pods-max N --objects-max N (of each type)\n"
+         "       --abort-early yes|no\n";
 }
 
 Result<Options> parse_options(int argc, char** argv) {
@@ -94,6 +103,17 @@ Result<Options> parse_options(int argc, char** argv) {
          o.ca_file = v;
          return !v.empty();
        }},
+      {"--cert", [&](const std::string& v) { return !(o.cert_file = v).empty(); }},
+      {"--key", [&](const std::string& v) { return !(o.key_file = v).empty(); }},
+      {"--nodes", [&](const std::string& v) { return parse_number(v, &o.nodes) && o.nodes > 0; }},
+      {"--abort-early",
+       [&](const std::string& v) {
+         o.abort_early = v == "yes";
+         return v == "yes" || v == "no";
+       }},
+      {"--cycle", [&](const std::string& v) { return parse_number(v, &o.cycle_seconds) && o.cycle_seconds > 0; }},
+      {"--pods-max", [&](const std::string& v) { return parse_number(v, &o.pods_max) && o.pods_max > 0; }},
+      {"--objects-max", [&](const std::string& v) { return parse_number(v, &o.objects_max) && o.objects_max > 0; }},
       {"--timeout", [&](const std::string& v) { return parse_number(v, &o.timeout_seconds) && o.timeout_seconds > 0; }},
       {"--pids",
        [&](const std::string& v) {

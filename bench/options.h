@@ -33,6 +33,13 @@ struct Options {
   std::string prefix = "/bench/";  // of a list
   double timeout_seconds = 60;     // of first-read and of waiting for connections
   std::vector<int> server_pids;    // whose CPU and disk bytes are counted
+
+  std::string cert_file, key_file;  // the client certificate
+  // These apply to the kubernetes modes.
+  uint64_t nodes = 5000;
+  bool abort_early = true;    // A trial ends as soon as it cannot meet the latency limits.
+  double cycle_seconds = 20;  // between two bursts, and between two compactions
+  uint64_t pods_max = UINT64_MAX, objects_max = UINT64_MAX;  // Limits on stored objects. They do not change the rates.
 };
 
 Result<Options> parse_options(int argc, char** argv);

@@ -273,7 +273,7 @@ verb_test() {
       run_jobs 1
       ;;
     docs)
-      build_programs
+      build_programs "${user_programs[@]}" fairlead-bench
       test_docs
       ;;
     commands | cross | examples | discovery | fresh)
