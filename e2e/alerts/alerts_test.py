@@ -186,7 +186,7 @@ def test_quota_filled(start):
 
 def test_fragmented(start):
     """Two thirds of the data are compacted at once, on a disk too slow to reclaim the space before the alert fires."""
-    job = start("etcd-fragments", size=1)
+    job = start("etcd-fragments", size=1, flags=["--fairlead-compression", "none"])
     assert job.load(puts=3600, keys=1200, size=100_000).wait() == 0
     with slow_disk(job.members[0], 1_000_000):
         assert job.load(compact="true").wait() == 0

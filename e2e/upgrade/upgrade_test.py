@@ -35,6 +35,16 @@ def feature_level(member):
     return member.metrics().get("fairlead_feature_level", 0)
 
 
+def saved_by_defragmentation(member):
+    """Returns the number of bytes that compression saves afterwards."""
+    count = "etcd_disk_backend_defrag_duration_seconds_count"
+    before = member.metrics()[count]
+    member.call("maintenance/defragment")
+    wait_for("the defragmentation", lambda: member.metrics()[count] > before)
+    metrics = member.metrics()
+    return metrics["fairlead_segments_uncompressed_bytes"] - metrics["fairlead_segments_bytes"]
+
+
 def catch_up_from_snapshot(cluster, load, member, leader):
     move_leader(cluster, leader)
     member.stop()
@@ -50,6 +60,7 @@ def catch_up_from_snapshot(cluster, load, member, leader):
 def test_rolling_upgrade_and_downgrade(release, work, short, request, record_property):
     old = programs.release(release)
     first, second, third = cluster = Cluster(work, program=old, flags=FLAGS).start()
+    first.put("/bulk/text", "x" * 500_000)
     load = Load([member.url for member in cluster])
     request.addfinalizer(load.close)
     load.wait_for_writes()
@@ -59,6 +70,7 @@ def test_rolling_upgrade_and_downgrade(release, work, short, request, record_pro
     load.wait_for_writes()
     move_leader(cluster, first)
     load.wait_for_writes(300)
+    assert saved_by_defragmentation(first) == 0
     replace(first, old, kill=not short)
     load.wait_for_writes()
     if not short:
@@ -83,6 +95,7 @@ def test_rolling_upgrade_and_downgrade(release, work, short, request, record_pro
     replace(third, NEW)
     wait_for("the feature level to rise", lambda: all(feature_level(member) > level for member in cluster))
     load.wait_for_writes(300)
+    assert saved_by_defragmentation(first) > 400_000
 
     # The release now rejects the data directory, reports the reason and leaves the data intact.
     first.stop()

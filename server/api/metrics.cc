@@ -299,6 +299,12 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("fairlead_scrub_remaining_bytes", "Bytes left in the running checksum scan of data files, or 0.",
              static_cast<double>(node.scrubber().stats().bytes_remaining));
   page.gauge("fairlead_segments", "Data segment files in use.", static_cast<double>(store.segments));
+  const storage::SegmentSizes sizes = node.store().pin_manifest().sizes();
+  page.gauge("fairlead_segments_bytes", "Size of the data segments on disk.", static_cast<double>(sizes.bytes));
+  page.gauge("fairlead_segments_uncompressed_bytes", "Size of the data segments before compression.",
+             static_cast<double>(sizes.uncompressed_bytes));
+  page.gauge("fairlead_segments_compressible_bytes", "Size of the data segments that are not compressed yet.",
+             static_cast<double>(sizes.compressible_bytes));
   page.gauge("fairlead_segments_dead_bytes", "Estimated size of the obsolete records in data segments.",
              static_cast<double>(store.dead_bytes));
   page.gauge("fairlead_segments_dead_files", "Files that list the obsolete records of data segments.",

@@ -331,6 +331,8 @@ const Flag kFlags[] = {
     {"Fairlead", "fairlead-lease-checkpoint-interval", Kind::kDurationMs, field<&Options::fairlead_lease_checkpoint_interval_ms>,
      "Interval between lease checkpoints with the LeaseCheckpoint feature gate. A leader change extends a lease by at most about this long.",
      "e2e/interop/lease_test.sh: checkpoints"},
+    {"Fairlead", "fairlead-compression", Kind::kString, field<&Options::fairlead_compression>,
+     "Compression of new data files: zstd or none.", "e2e/cluster/compression_test.py: test_compression_flag"},
     {"Fairlead", "fairlead-log-io", Kind::kString, field<&Options::fairlead_log_io>,
      "I/O method for writing the Raft log: auto, uring or pwrite.", "e2e/interop/flags_test.sh: fairlead-log-io"},
     {"Fairlead", "fairlead-memory-limit", Kind::kBytes, field<&Options::fairlead_memory_limit_bytes>,

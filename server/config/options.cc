@@ -288,6 +288,9 @@ Status complete_options(Options& o) {
   if (o.fairlead_scrub_rate_bytes < (1 << 20))
     return invalid_argument(
         "--fairlead-scrub-rate must be at least 1MiB; to disable data file checks, set --fairlead-scrub-interval=0");
+  if (o.fairlead_compression != "zstd" && o.fairlead_compression != "none")
+    return invalid_argument("invalid value \"" + o.fairlead_compression +
+                            "\" for flag -fairlead-compression: expected zstd or none");
   if (o.fairlead_log_io != "auto" && o.fairlead_log_io != "uring" && o.fairlead_log_io != "pwrite")
     return invalid_argument("invalid value \"" + o.fairlead_log_io +
                             "\" for flag -fairlead-log-io: expected auto, uring or pwrite");

@@ -11,6 +11,7 @@ namespace fairlead::node {
 namespace {
 constexpr size_t kLogSegmentsMax = 64;  // each is a file, and an open descriptor
 static_assert(storage::kLevelDeadParts == state::kLevelReplace, "the feature levels in storage and state must match");
+static_assert(storage::kLevelCompression == state::kLevelCompression);
 }
 
 void Checkpointer::start(io::Nanos now) {

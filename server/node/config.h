@@ -16,6 +16,7 @@
 #include "server/state/version.h"
 #include "server/storage/clean_plan.h"
 #include "server/storage/scrubber.h"
+#include "server/storage/store.h"
 
 namespace fairlead::node {
 
@@ -73,6 +74,7 @@ struct Config {
   size_t checkpoint_log_bytes = 64 << 20;
   io::Nanos checkpoint_interval = 300 * io::kSecond;
   bool compression = true;  // of new data files, from state::kLevelCompression on
+  uint64_t compress_bytes_min = storage::StoreOptions().compress_bytes_min;
   storage::CleanerOptions cleaner;
   storage::ScrubberOptions scrubber;
   int64_t quota_bytes = 0;              // of logical bytes; 0: kQuotaDefaultBytes, negative: none

@@ -106,6 +106,8 @@ Result<storage::RecoveredLog> Replica::recover() {
       std::min<size_t>(8, (config.checkpoint_log_bytes + config.log_keep_bytes) / config.log_segment_bytes);
   args.options.log.recovered_bytes_max = snapshot_log_bytes_max(config, /*store_bytes=*/0);
   args.options.log.cache_bytes_max = config.recent_entries_bytes;
+  args.options.compression = config.compression;
+  args.options.compress_bytes_min = config.compress_bytes_min;
   const MemoryPlan plan{config.memory_bytes};
   args.options.log.batch_bytes_max = plan.share(128, args.options.log.batch_bytes_max);
   // A segment's key index is built in memory, and is several times larger than small records.

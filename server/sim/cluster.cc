@@ -78,6 +78,8 @@ node::Config Cluster::config_of(size_t member) {
   c.watch_limits = config_.watch_limits;
   c.snapshot_bytes_per_second = config_.snapshot_bytes_per_second;
   c.cleaner = config_.cleaner;
+  c.compression = member != 1;  // this member still receives compressed files in snapshots
+  c.compress_bytes_min = 0;
   c.scrubber = config_.scrubber;
   c.quota_bytes = config_.quota_bytes;
   const bool tight = config_.quota_bytes >= 0 && config_.least_memory_bytes > 0;
@@ -235,6 +237,8 @@ void Cluster::collect(const Machine& member) {
   counters_->checkpoints += stats.checkpoints;
   counters_->cold_reads += stats.cold_reads;
   counters_->cleanings += member.node->checkpointer().cleaner_stats().runs;
+  for (const storage::SegmentInfo& segment : member.node->store().pin_manifest().segments)
+    ++(segment.saved_bytes > 0 ? counters_->compressed_segments : counters_->uncompressed_segments);
   counters_->hash_checks += stats.hash_checks;
   counters_->space_alarms += stats.space_alarms;
   counters_->leases_expired += stats.leases_expired;

@@ -81,6 +81,7 @@ struct Counters {
   uint64_t checkpoints = 0;
   uint64_t cold_reads = 0;
   uint64_t cleanings = 0;
+  uint64_t compressed_segments = 0, uncompressed_segments = 0;
   uint64_t hash_checks = 0;
   uint64_t space_alarms = 0;
   uint64_t leases_expired = 0;
@@ -139,6 +140,7 @@ void for_each_counter(Counters& c, F&& f) {
   f("old copies", c.old_copies), f("clones", c.clones), f("full cluster restores", c.copied_together);
   f("forced new clusters", c.forced_alone), f("corrupted leaders", c.rotten_leaders);
   f("snapshots installed", c.snapshots_installed), f("checkpoints", c.checkpoints);
+  f("compressed segments", c.compressed_segments), f("uncompressed segments", c.uncompressed_segments);
   f("defragmentations", c.cleanings), f("hash checks", c.hash_checks), f("space alarms", c.space_alarms);
   f("cold reads", c.cold_reads), f("leases expired", c.leases_expired), f("partitions", c.partitions),
       f("clogs", c.clogs);

@@ -7,11 +7,16 @@
 #include "base/failpoint.h"
 #include "base/planted.h"
 #include "server/storage/ballast.h"
+#include "server/storage/clean_plan.h"
 
 namespace fairlead::storage {
 
 CleanJob::CleanJob(std::shared_ptr<Store::Core> core, Pin list, const std::vector<uint64_t>& segments, uint64_t id_seed)
-    : core_(std::move(core)), list_(std::move(list)), numbers_(segments), id_seed_(id_seed) {
+    : core_(std::move(core)),
+      list_(std::move(list)),
+      numbers_(segments),
+      id_seed_(id_seed),
+      compress_(core_->compresses_at(list_->shared.feature_level)) {
   for (const auto& s : list_->segments) {
     if (std::find(segments.begin(), segments.end(), s.info.number) == segments.end()) continue;
     Input in;
@@ -57,12 +62,13 @@ Status CleanJob::copy(size_t bytes) {
 
 uint64_t CleanJob::bytes_alive() const {
   uint64_t bytes = 0;
-  for (const Input& in : inputs_) bytes += in.info.size_bytes - std::min(in.info.size_bytes, in.info.dead_bytes);
+  for (const Input& in : inputs_) bytes += compress_ ? live_bytes(in.info) : live_uncompressed_bytes(in.info);
   return bytes;
 }
 
 Status CleanJob::copy_block(Input& in) {
-  auto block = in.reader->read_block(in.block);
+  Bytes compressed;
+  auto block = in.reader->read_block(in.block, &compressed);
   if (!block.is_ok()) {
     if (block.code() == Code::kDataLoss) damaged_ = in.info.number;
     return block.status();
@@ -70,33 +76,54 @@ Status CleanJob::copy_block(Input& in) {
   ++in.block;
   ++core_->block_reads_;
   bytes_read_ += block->size();
+  const uint64_t dropped_before = records_dropped_;
+  live_.clear();
   for (std::string_view rest = block->view(); !rest.empty(); ++in.seen) {
     ASSIGN_OR_RETURN(RecordFrame frame, record_frame(rest));
-    RETURN_IF_ERROR(copy_record(in, rest.substr(0, frame.size), frame.place));
+    const std::string_view record = rest.substr(0, frame.size);
+    if (is_dead(in, record, frame.place))
+      ++records_dropped_;
+    else
+      live_.push_back(record);
     rest.remove_prefix(frame.size);
+  }
+  // An unchanged block is not compressed again, unless it is small enough to be merged with its neighbours.
+  const bool reuse =
+      compress_ && records_dropped_ == dropped_before && block->size() >= core_->options_.block_bytes / 2;
+  Status status = write_live(block->view(), reuse ? compressed.view() : std::string_view());
+  if (status.code() == Code::kDataLoss) damaged_ = in.info.number;  // the writer verifies each record's checksum
+  return status;
+}
+
+bool CleanJob::is_dead(const Input& in, std::string_view record, Place place) const {
+  if (PLANTED(kCleanerDropsTombstone) && kind_ == SegmentKind::kKeys && mvcc::trusted_key_record(record).tombstone())
+    return true;
+  if (PLANTED(kCleanerTakesLive) && in.seen == 0 && in.info.records > 1) return true;
+  return contains(in.dead, place);
+}
+
+// Writes the whole block as `frame` if that is not empty, and otherwise the records in live_.
+Status CleanJob::write_live(std::string_view block, std::string_view frame) {
+  if (!frame.empty()) {
+    RETURN_IF_ERROR(prepare_writer(block.size()));
+    return writer_->add_compressed(block, frame);
+  }
+  for (std::string_view record : live_) {
+    RETURN_IF_ERROR(prepare_writer(record.size()));
+    RETURN_IF_ERROR(writer_->add(record));
   }
   return {};
 }
 
-Status CleanJob::copy_record(Input& in, std::string_view record, Place place) {
-  bool dead = contains(in.dead, place);
-  if (PLANTED(kCleanerDropsTombstone) && kind_ == SegmentKind::kKeys && mvcc::trusted_key_record(record).tombstone())
-    dead = true;
-  if (PLANTED(kCleanerTakesLive) && in.seen == 0 && in.info.records > 1) dead = true;
-  if (dead) {
-    ++records_dropped_;
-    return {};
-  }
-  if (writer_ && writer_->bytes() + record.size() > core_->options_.segment_bytes_max) RETURN_IF_ERROR(close_writer());
-  if (!writer_) RETURN_IF_ERROR(open_writer());
-  Status status = writer_->add(record);  // checks the record's own checksum on the way
-  if (status.code() == Code::kDataLoss) damaged_ = in.info.number;
-  return status;
+Status CleanJob::prepare_writer(size_t bytes) {
+  if (writer_ && writer_->bytes() + bytes > core_->options_.segment_bytes_max) RETURN_IF_ERROR(close_writer());
+  return writer_ ? Status() : open_writer();
 }
 
 Status CleanJob::open_writer() {
   RETURN_IF_ERROR(FAILPOINT_STATUS(defragOpenFileError));
-  const SegmentWriterArgs args = core_->new_segment_args(kind_, mixed_id(id_seed_));
+  const SegmentWriterArgs args =
+      core_->new_segment_args(kind_, mixed_id(id_seed_), compress_ ? Compression::kZstd : Compression::kNone);
   written_.push_back(args.dir + "/" + segment_file_name(args.number));
   ASSIGN_OR_RETURN(writer_, SegmentWriter::create(*core_->world_.disk, args));
   return {};

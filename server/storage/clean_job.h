@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/storage/segment_writer.h"
@@ -46,7 +47,9 @@ class CleanJob {
   };
   uint64_t bytes_alive() const;
   Status copy_block(Input& in);
-  Status copy_record(Input& in, std::string_view record, Place place);
+  bool is_dead(const Input& in, std::string_view record, Place place) const;
+  Status write_live(std::string_view block, std::string_view frame);
+  Status prepare_writer(size_t bytes);
   Status open_writer();
   Status close_writer();
   Result<std::vector<SegmentInfo>> with_new_deaths(const std::vector<SegmentInfo>& inputs_now);
@@ -57,6 +60,8 @@ class CleanJob {
   SegmentKind kind_;
   std::vector<uint64_t> numbers_;
   uint64_t id_seed_;
+  const bool compress_;
+  std::vector<std::string_view> live_;  // the records to keep of the block that is being copied
   std::vector<Input> inputs_;
   size_t at_ = 0;
   std::unique_ptr<SegmentWriter> writer_;

@@ -21,6 +21,9 @@ struct CleanerOptions {
   io::Nanos look_interval = 1 * io::kSecond;
   io::Nanos manifest_interval = 1 * io::kSecond;      // at most one swap in that time
   io::Nanos log_latency_max = 50 * io::kMillisecond;  // above that it pauses
+  // A segment is compressed after one to two times this delay. Kubernetes compacts a revision within ten minutes.
+  io::Nanos compress_delay = 600 * io::kSecond;
+  io::Nanos compress_idle_delay = 10 * io::kSecond;  // or after this time with few writes
 };
 
 // A run of neighbours, by file number, in order.
@@ -35,12 +38,18 @@ struct DeadShare {
   bool at_least(uint64_t percent) const { return dead_bytes > 0 && dead_bytes * 100 >= percent * bytes; }
 };
 DeadShare dead_share(const SharedManifest& manifest);
+// Estimates of a segment's size without its dead records.
+uint64_t live_bytes(const SegmentInfo& segment);
+uint64_t live_uncompressed_bytes(const SegmentInfo& segment);
 
 // The deadest run whose live records fit into one segment of output_bytes_max, if enough is dead; else a run of small
 // neighbours to be joined: no segment of it is larger than the others together, so each record is copied about
 // log2(n) times in its life. Segments in `damaged` are left alone.
 // `below` != 0: a forced round: every segment with dead records and a number below it, whatever the share.
+// Compressible segments with a number below `compress_below` come after dead records and before small neighbours.
+// output_bytes_max is a size before compression.
 std::optional<CleanPlan> plan_clean(const SharedManifest& manifest, const CleanerOptions& options,
-                                    uint64_t output_bytes_max, const std::set<uint64_t>& damaged, uint64_t below = 0);
+                                    uint64_t output_bytes_max, const std::set<uint64_t>& damaged, uint64_t below = 0,
+                                    uint64_t compress_below = 0);
 
 }  // namespace fairlead::storage

@@ -11,6 +11,7 @@ namespace fairlead::storage {
 namespace {
 constexpr io::Nanos kPauseStep = 100 * io::kMillisecond;  // how long a pause lasts before the log is looked at again
 constexpr io::Nanos kBusyStep = 10 * io::kMillisecond;    // while a checkpoint is running
+constexpr uint64_t kIdleLogRate = 256 << 10;              // bytes a second, or 64 small writes
 }  // namespace
 
 Cleaner::Cleaner(const io::World& world, Store& store, const Log& log, const CleanerOptions& options, Hooks hooks)
@@ -22,7 +23,8 @@ Cleaner::~Cleaner() {
 }
 
 void Cleaner::start() {
-  measured_at_ = world_.loop->now();
+  measured_at_ = aging_since_ = idle_since_ = world_.loop->now();
+  aging_below_ = store_.core_->next_file_.load();
   log_bytes_ = log_.stats().bytes;
   look_later(options_.look_interval);
 }
@@ -71,6 +73,7 @@ void Cleaner::measure_log() {
   const LogStats& s = log_.stats();
   log_rate_ =
       static_cast<uint64_t>(static_cast<double>(s.bytes - log_bytes_) * io::kSecond / static_cast<double>(passed));
+  if (log_rate_ > kIdleLogRate) idle_since_ = now;
   const uint64_t syncs = s.syncs - log_syncs_;
   const double seconds = s.sync_seconds_sum - log_sync_seconds_;
   log_slow_ =
@@ -98,11 +101,26 @@ void Cleaner::look() {
   piece();
 }
 
+// Returns the file number below which segments are due for compression. File numbers rise with time.
+uint64_t Cleaner::compress_below() {
+  const Store::Core& core = *store_.core_;
+  const SharedManifest& manifest = store_.pin_manifest();
+  if (!core.compresses_at(manifest.feature_level)) return 0;
+  if (round_below_ != 0) return round_below_;
+  const io::Nanos now = world_.loop->now();
+  if (now - aging_since_ >= options_.compress_delay) {
+    aged_below_ = std::exchange(aging_below_, core.next_file_.load());
+    aging_since_ = now;
+  }
+  if (manifest.sizes().uncompressed_bytes < core.options_.compress_bytes_min) return 0;
+  return now - idle_since_ >= options_.compress_idle_delay ? UINT64_MAX : aged_below_;
+}
+
 bool Cleaner::begin() {
   std::set<uint64_t> left_alone = damaged_;
   left_alone.insert(no_room_.begin(), no_room_.end());
-  auto plan =
-      plan_clean(store_.pin_manifest(), options_, store_.core_->options_.segment_bytes_max, left_alone, round_below_);
+  auto plan = plan_clean(store_.pin_manifest(), options_, store_.core_->options_.segment_bytes_max, left_alone,
+                         round_below_, compress_below());
   if (!plan) {
     no_room_.clear();
     return false;
@@ -117,13 +135,13 @@ void Cleaner::piece() {
   piece_began_ = world_.loop->now();
   auto status = std::make_shared<Status>();
   auto job = job_;
-  world_.workers->run([job, status, bytes = options_.piece_bytes] { *status = job->copy(bytes); },
-                      [this, alive = alive_, job, status] {
-                        if (!*alive) return;
-                        if (stopped_) return end_job({Code::kAborted, "the member is shutting down"});
-                        if (!status->is_ok()) return end_job(*status);
-                        next_piece();
-                      });
+  world_.workers->run_background([job, status, bytes = options_.piece_bytes] { *status = job->copy(bytes); },
+                                 [this, alive = alive_, job, status] {
+                                   if (!*alive) return;
+                                   if (stopped_) return end_job({Code::kAborted, "the member is shutting down"});
+                                   if (!status->is_ok()) return end_job(*status);
+                                   next_piece();
+                                 });
 }
 
 // The pace: a piece takes at least its share of a second. A slow log has the disk to itself.
@@ -160,7 +178,7 @@ void Cleaner::swap() {
   core.busy_ = true;
   auto status = std::make_shared<Status>();
   auto job = job_;
-  world_.workers->run(
+  world_.workers->run_background(
       [job, status, manifest = core.manifest_, list = core.list_] { *status = job->swap(manifest, list); },
       [this, alive = alive_, shared = store_.core_, job, status] {
         if (shared->closed_) return;
@@ -189,7 +207,7 @@ void Cleaner::end_job(const Status& status) {
   }
   ++stats_.runs_failed;
   if (status.code() == kFatal) return hooks_.on_fatal(status);
-  world_.workers->run([job] { job->abandon(); }, [job] {});
+  world_.workers->run_background([job] { job->abandon(); }, [job] {});
   if (stopped_) return;
   if (job->damaged() != 0) damaged_.insert(job->damaged());
   if (status.code() == Code::kAborted) return look_later(0);

@@ -1,6 +1,7 @@
 // The cleaner: gives the space of dead records back. It rewrites one segment, or a run of neighbours, into the same
 // interval of places, without the records that the *durable* manifest lists as dead; the next manifest swaps the run
 // for the output. Places do not change, so the index in memory knows nothing of it. docs/formats/segments.md.
+// It compresses its output, and also rewrites segments that have remained uncompressed for some time.
 //
 // Invariants: only what the durable manifest lists is left out; every block is checked before it is copied, and a
 // damaged segment is never copied on. What died while the copy was made is carried over as the output's dead list. A
@@ -60,7 +61,7 @@ class Cleaner {
 
   void start();
   void stop();  // nothing new begins; a swap that is under way ends (Store::busy())
-  // A forced round: all segments that have dead records now, whatever their share. `done` when it is over.
+  // A forced round: all segments that have dead records now, whatever their share, or that are compressible. `done` when it is over.
   void round(std::function<void()> done);
   const CleanerStats& stats() const { return stats_; }
 
@@ -68,6 +69,7 @@ class Cleaner {
   void look();
   void look_later(io::Nanos after);
   void measure_log();
+  uint64_t compress_below();
   bool begin();
   void piece();
   void next_piece();
@@ -98,6 +100,11 @@ class Cleaner {
   uint64_t round_below_ = 0;  // file number; 0 = no forced round
   io::Nanos round_began_ = 0;
   std::vector<std::function<void()>> round_done_;
+
+  uint64_t aged_below_ = 0;   // file number; segments below it are due for compression
+  uint64_t aging_below_ = 0;  // the next file number at aging_since_
+  io::Nanos aging_since_ = 0;
+  io::Nanos idle_since_ = 0;
 
   io::Nanos measured_at_ = 0;
   uint64_t log_bytes_ = 0;

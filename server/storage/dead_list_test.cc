@@ -184,7 +184,7 @@ TEST_F(DeadParts, ImpossibleManifestsAreRefused) {
   std::string early = good, unknown = good;
   store_fixed<uint32_t>(early.data() + sizeof(uint16_t), kLevelDeadParts - 1);
   EXPECT_EQ(SharedManifest::decode(early).code(), Code::kDataLoss);
-  store_fixed<uint16_t>(unknown.data(), kManifestFormatDeadParts + 1);
+  store_fixed<uint16_t>(unknown.data(), kManifestFormatCompression + 1);
   EXPECT_EQ(SharedManifest::decode(unknown).code(), Code::kFailedPrecondition);
 }
 

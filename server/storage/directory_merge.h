@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,13 +20,11 @@ class DirectoryMerge {
     std::unique_ptr<SegmentReader::DirectoryCursor> cursor;
     DeadList dead;
   };
-  // Segments are in revision order: the earlier segment has the earlier position of a key.
-  auto later() const {
-    return [this](size_t a, size_t b) {
-      int order = sources_[a].cursor->key().compare(sources_[b].cursor->key());
-      return order != 0 ? order > 0 : a > b;
-    };
-  }
+  struct Head {  // the current entry of a source
+    std::string_view key;
+    size_t source = kNone;
+  };
+  static constexpr size_t kNone = SIZE_MAX;
 
  public:
   Status add(io::Disk& disk, const std::string& dir, const SegmentList::Segment& segment) {
@@ -33,32 +32,40 @@ class DirectoryMerge {
     ASSIGN_OR_RETURN(s.dead, read_dead_list(disk, dir, segment.info.dead, segment.reader->damages()));
     s.cursor = segment.reader->directory();
     sources_.push_back(std::move(s));
+    if (sources_.size() > leaves()) grow();
     return advance(sources_.size() - 1);
   }
-  bool at_end() const { return heap_.empty(); }
-  std::string_view key() const { return sources_[heap_.front()].cursor->key(); }
-  const mvcc::RecordMeta& meta() const { return sources_[heap_.front()].cursor->meta(); }
-  Status next() {
-    std::pop_heap(heap_.begin(), heap_.end(), later());
-    size_t source = heap_.back();
-    heap_.pop_back();
-    return advance(source);
-  }
+  bool at_end() const { return tree_[1].source == kNone; }
+  std::string_view key() const { return tree_[1].key; }
+  const mvcc::RecordMeta& meta() const { return sources_[tree_[1].source].cursor->meta(); }
+  Status next() { return advance(tree_[1].source); }
 
  private:
+  size_t leaves() const { return tree_.size() / 2; }
+  // Segments are in revision order, so of two equal keys the left one has the earlier position.
+  void update(size_t node) {
+    const Head &left = tree_[2 * node], &right = tree_[2 * node + 1];
+    const bool take_right = left.source == kNone || (right.source != kNone && right.key < left.key);
+    tree_[node] = tree_[2 * node + take_right];
+  }
+  void grow() {
+    const size_t before = leaves();
+    tree_.resize(4 * before);
+    std::copy_n(&tree_[before], before, &tree_[leaves()]);
+    for (size_t node = leaves() - 1; node > 0; --node) update(node);
+  }
   Status advance(size_t i) {
     Source& s = sources_[i];
-    for (;;) {
-      ASSIGN_OR_RETURN(bool more, s.cursor->next());
-      if (!more) return {};
-      if (!s.dead.empty() && contains(s.dead, place_of(s.cursor->meta().position))) continue;
-      heap_.push_back(i);
-      std::push_heap(heap_.begin(), heap_.end(), later());
-      return {};
-    }
+    Result<bool> more = s.cursor->next();
+    while (more.is_ok() && *more && !s.dead.empty() && contains(s.dead, place_of(s.cursor->meta().position)))
+      more = s.cursor->next();
+    tree_[leaves() + i] = more.is_ok() && *more ? Head{s.cursor->key(), i} : Head();
+    for (size_t node = (leaves() + i) / 2; node > 0; node /= 2) update(node);
+    return more.status();
   }
   std::vector<Source> sources_;
-  std::vector<size_t> heap_;
+  // A tournament tree: node 1 is the root, node n is the smaller of 2n and 2n + 1, and the sources are the leaves.
+  std::vector<Head> tree_ = std::vector<Head>(2);
 };
 
 }  // namespace fairlead::storage

@@ -34,6 +34,7 @@ Sha256 take_hash(Reader& in) {
 }
 
 uint16_t format_at(uint32_t feature_level) {
+  if (feature_level >= kLevelCompression) return kManifestFormatCompression;
   if (feature_level >= kLevelDeadParts) return kManifestFormatDeadParts;
   return feature_level == 0 ? kManifestFormat : kManifestFormatLevels;
 }
@@ -77,6 +78,12 @@ void put_segment(std::string& out, const SegmentInfo& s, uint16_t format) {
     put_fixed<uint64_t>(out, v);
   put_hash(out, s.hash);
   put_dead(out, s.dead, format);
+  if (format < kManifestFormatCompression) {
+    CHECK(s.saved_bytes == 0, "a data file must not be compressed before all members support that");
+    return;
+  }
+  put_varint(out, s.saved_bytes);
+  put_fixed<uint8_t>(out, s.compressible);
 }
 
 SegmentInfo take_segment(Reader& in, uint16_t format) {
@@ -87,6 +94,10 @@ SegmentInfo take_segment(Reader& in, uint16_t format) {
     *v = in.fixed<uint64_t>();
   s.hash = take_hash(in);
   s.dead = take_dead(in, format);
+  if (format >= kManifestFormatCompression) {
+    s.saved_bytes = in.varint();
+    s.compressible = in.fixed<uint8_t>() != 0;
+  }
   return s;
 }
 
@@ -127,6 +138,16 @@ uint64_t DeadRefs::count() const {
   return sum;
 }
 
+SegmentSizes SharedManifest::sizes() const {
+  SegmentSizes out;
+  for (const SegmentInfo& s : segments) {
+    out.bytes += s.size_bytes;
+    out.uncompressed_bytes += s.uncompressed_bytes();
+    if (s.compressible) out.compressible_bytes += s.size_bytes;
+  }
+  return out;
+}
+
 std::string SharedManifest::encode() const {
   std::string out;
   const uint16_t format = format_at(feature_level);
@@ -153,7 +174,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   Reader in(raw);
   SharedManifest m;
   auto format = in.fixed<uint16_t>();
-  if (in.ok() && (format < kManifestFormat || format > kManifestFormatDeadParts))
+  if (in.ok() && (format < kManifestFormat || format > kManifestFormatCompression))
     return failed_precondition("manifest: format " + std::to_string(format) +
                                " is not supported by this release; run a newer one");
   m.feature_level = in.fixed<uint32_t>();

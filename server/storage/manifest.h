@@ -27,6 +27,9 @@ constexpr uint16_t kManifestFormatLevels = 2;
 // From this feature level on (state/feature_level.h) a dead list may have several parts, which takes a third format.
 constexpr uint32_t kLevelDeadParts = 2;
 constexpr uint16_t kManifestFormatDeadParts = 3;
+// From this feature level on, segments may have compressed blocks.
+constexpr uint32_t kLevelCompression = 6;
+constexpr uint16_t kManifestFormatCompression = 4;
 
 // A place on the line that a segment covers: (main, sub) for keys, (applied index, n) for side state.
 struct Place {
@@ -64,12 +67,22 @@ struct SegmentInfo {
   uint64_t dead_bytes = 0;  // estimate: dead records x mean record size
   Sha256 hash{};
   DeadRefs dead;
+  uint64_t saved_bytes = 0;  // by compression
+  bool compressible = true;  // false once it is compressed, or known not to compress
+
+  uint64_t uncompressed_bytes() const { return size_bytes + saved_bytes; }
 };
 
 struct DeadFileInfo {
   uint64_t number = 0;
   uint64_t size_bytes = 0;
   Sha256 hash{};  // of the whole file
+};
+
+struct SegmentSizes {
+  uint64_t bytes = 0;               // on disk
+  uint64_t uncompressed_bytes = 0;  // as it would be without compression
+  uint64_t compressible_bytes = 0;  // of the segments that are not compressed yet
 };
 
 struct SharedManifest {
@@ -83,6 +96,7 @@ struct SharedManifest {
   std::vector<SegmentInfo> segments;  // keys in revision order, then side in order
   std::vector<DeadFileInfo> dead_files;
 
+  SegmentSizes sizes() const;
   std::string encode() const;
   static Result<SharedManifest> decode(std::string_view in);  // kDataLoss; checks the rules on intervals
 };

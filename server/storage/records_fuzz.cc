@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "server/mvcc/record.h"
 #include "server/mvcc/types.h"
+#include "server/storage/block_codec.h"
 #include "server/storage/log_format.h"
 #include "server/storage/manifest.h"
 #include "server/storage/segment_format.h"
@@ -113,12 +114,21 @@ void segment_ends(std::string_view in) {
   }
 }
 
+void compressed_block(const std::string& in) {
+  std::string frame;
+  put_fixed<uint32_t>(frame, ZSTD_MAGICNUMBER);
+  if (auto block = decompress_block(frame + in)) CHECK(block->size() <= kDecompressedBytesMax);
+  BlockCompressor compressor;
+  const std::string block = in + in;
+  if (auto compressed = compressor.compress(block)) CHECK(decompress_block(*compressed) == Bytes::copy(block));
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   std::string in(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 6) {
+  switch (data[0] % 7) {
     case 0:
       key_record(in);
       break;
@@ -133,6 +143,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       break;
     case 4:
       command(in);
+      break;
+    case 6:
+      compressed_block(in);
       break;
     default:
       segment_ends(in);

@@ -82,7 +82,8 @@ void Scrubber::read_piece() {
   auto work = [file, disk = world_.disk, dir = store_.dir(), pin = store_.pin(), bytes = options_.piece_bytes] {
     file->status = file->read_piece(*disk, dir, *pin, bytes);
   };
-  world_.workers->run(std::move(work), lifetime_.guard([this, from = file->progress.offset] { on_piece(from); }));
+  world_.workers->run_background(std::move(work),
+                                 lifetime_.guard([this, from = file->progress.offset] { on_piece(from); }));
 }
 
 void Scrubber::on_piece(uint64_t from) {

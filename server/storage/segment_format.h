@@ -22,6 +22,8 @@ constexpr size_t kBlockHeaderBytes = 12;
 constexpr size_t kCrcBytes = 4;
 constexpr size_t kDirectoryHeaderBytes = 8;
 
+enum class BlockCodec : uint8_t { kNone = 0, kZstd = 1 };
+
 struct SegmentHeader {
   uint16_t format = kSegmentFormat;
   SegmentKind kind = SegmentKind::kKeys;

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/planted.h"
+#include "server/storage/block_codec.h"
 #include "server/storage/segment_format.h"
 
 namespace fairlead::storage {
@@ -24,13 +26,13 @@ struct SegmentReader::State {
   SegmentFooter footer;
   SegmentHeader header;
   std::string raw_header;
-  std::string raw_table;
   struct Block {
     Place first;
     uint64_t offset;
-    uint64_t end;
   };
   std::vector<Block> blocks;
+
+  uint64_t end_of(size_t block) const { return block + 1 < blocks.size() ? blocks[block + 1].offset : footer.table; }
 
   Status damage(uint64_t offset, const std::string& what) const {
     if (damages) damages->report(path, offset, what);
@@ -52,9 +54,10 @@ struct SegmentReader::State {
                placed_crc(info.random_id, offset, piece.substr(0, piece.size() - kCrcBytes));
   }
   Status open();
+  Result<std::string> read_table() const;
   Status parse_table();
   // The raw block, checked.
-  Result<Bytes> raw_block(const Block& b) const;
+  Result<Bytes> raw_block(size_t block) const;
   Result<uint64_t> verify_part(Verification& progress, uint64_t bytes_max) const;
 };
 
@@ -109,9 +112,15 @@ Status SegmentReader::State::open() {
   return parse_table();
 }
 
+Result<std::string> SegmentReader::State::read_table() const {
+  ASSIGN_OR_RETURN(std::string table, read(footer.table, footer.directory - footer.table));
+  if (!whole(footer.table, table)) return damage(footer.table, "damaged block table");
+  return table;
+}
+
 Status SegmentReader::State::parse_table() {
-  ASSIGN_OR_RETURN(raw_table, read(footer.table, footer.directory - footer.table));
-  if (!whole(footer.table, raw_table)) return damage(footer.table, "damaged block table");
+  ASSIGN_OR_RETURN(const std::string raw_table, read_table());
+  blocks.reserve(std::min<size_t>(footer.blocks, raw_table.size()));
   Reader in(std::string_view(raw_table).substr(0, raw_table.size() - kCrcBytes));
   Place place;
   uint64_t at = 0;
@@ -119,17 +128,17 @@ Status SegmentReader::State::parse_table() {
     place.major += in.varint();
     place.minor = in.varint();
     at += in.varint();
-    if (!blocks.empty()) blocks.back().end = at;
-    blocks.push_back({place, at, footer.table});
+    blocks.push_back({place, at});
   }
   bool good = in.ok() && in.at_end() && !blocks.empty() && blocks[0].offset == kSegmentHeaderBytes;
-  for (const Block& b : blocks) good = good && b.offset < b.end && b.end <= footer.table;
+  for (size_t i = 0; i < blocks.size(); ++i) good = good && blocks[i].offset < end_of(i);
   if (!good) return damage(footer.table, "invalid block table");
   return {};
 }
 
-Result<Bytes> SegmentReader::State::raw_block(const Block& b) const {
-  const uint64_t size = b.end - b.offset;
+Result<Bytes> SegmentReader::State::raw_block(size_t block) const {
+  const Block& b = blocks[block];
+  const uint64_t size = end_of(block) - b.offset;
   if (size < kBlockHeaderBytes + kCrcBytes || size > kBlockBytesMax) return damage(b.offset, "invalid block size");
   BytesBuilder builder(size);
   auto got = file->read_at(b.offset, {builder.data(), builder.capacity()});
@@ -138,7 +147,7 @@ Result<Bytes> SegmentReader::State::raw_block(const Block& b) const {
   if (*got != size || !whole(b.offset, raw)) return damage(b.offset, "damaged block");
   if (load_fixed<uint32_t>(raw.data()) != size - kBlockHeaderBytes - kCrcBytes)
     return damage(b.offset, "block length mismatch");
-  if (raw[8] != 0 || raw[9] != 0)
+  if (load_fixed<BlockCodec>(raw.data() + 8) > BlockCodec::kZstd || raw[9] != 0)
     return failed_precondition(path + ": block at offset " + std::to_string(b.offset) +
                                " uses compression or encryption that this release does not support");
   return std::move(builder).finish(size);
@@ -150,9 +159,15 @@ size_t SegmentReader::block_of(Place place) const {
   return it == state_->blocks.begin() ? 0 : static_cast<size_t>(it - state_->blocks.begin()) - 1;
 }
 
-Result<Bytes> SegmentReader::read_block(size_t block) const {
-  ASSIGN_OR_RETURN(Bytes raw, state_->raw_block(state_->blocks[block]));
-  return raw.slice(kBlockHeaderBytes, raw.size() - kBlockHeaderBytes - kCrcBytes);
+Result<Bytes> SegmentReader::read_block(size_t block, Bytes* frame) const {
+  ASSIGN_OR_RETURN(Bytes raw, state_->raw_block(block));
+  Bytes stored = raw.slice(kBlockHeaderBytes, raw.size() - kBlockHeaderBytes - kCrcBytes);
+  if (load_fixed<BlockCodec>(raw.data() + 8) == BlockCodec::kNone) return stored;
+  std::optional<Bytes> records = decompress_block(stored.view());
+  if (!records || records->size() <= stored.size())
+    return damage(state_->blocks[block].offset, "invalid compressed block");
+  if (frame != nullptr) *frame = std::move(stored);
+  return std::move(*records);
 }
 
 // --- directory
@@ -261,15 +276,14 @@ void SegmentReader::drop_cache() const { state_->file->drop_cache(); }
 Result<uint64_t> SegmentReader::State::verify_part(Verification& progress, uint64_t bytes_max) const {
   const uint64_t at = progress.offset, footer_at = info.size_bytes - kSegmentFooterBytes;
   if (at == 0 || at == footer.table) {
-    const std::string& known = at == 0 ? raw_header : raw_table;
-    ASSIGN_OR_RETURN(const std::string raw, read(at, known.size()));
-    if (raw != known) return damage(at, at == 0 ? "damaged header" : "damaged block table");
+    ASSIGN_OR_RETURN(const std::string raw, at == 0 ? read(0, raw_header.size()) : read_table());
+    if (at == 0 && raw != raw_header) return damage(0, "damaged header");
     progress.hash.add(raw);
     return raw.size();
   }
   if (at < footer.table) {
     auto block = std::partition_point(blocks.begin(), blocks.end(), [at](const Block& b) { return b.offset < at; });
-    ASSIGN_OR_RETURN(const Bytes raw, raw_block(*block));
+    ASSIGN_OR_RETURN(const Bytes raw, raw_block(static_cast<size_t>(block - blocks.begin())));
     progress.hash.add(raw.view().substr(raw.size() - kCrcBytes));
     return raw.size();
   }

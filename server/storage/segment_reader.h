@@ -35,8 +35,8 @@ class SegmentReader {
   size_t block_count() const;
   Place block_first(size_t block) const;
   size_t block_of(Place place) const;  // the block that holds it, if any does
-  // The records of a block, one after the other.
-  Result<Bytes> read_block(size_t block) const;
+  // The records of a block, one after the other. If the block is compressed, `frame` is set to its stored form.
+  Result<Bytes> read_block(size_t block, Bytes* frame = nullptr) const;
 
   // Key directory, in order of (key, position).
   class DirectoryCursor {

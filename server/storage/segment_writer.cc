@@ -1,55 +1,47 @@
 #include "server/storage/segment_writer.h"
 
-#include <algorithm>
+#include <optional>
 #include <utility>
+#include <vector>
 
+#include "base/check.h"
 #include "base/codec.h"
-#include "base/crc32c.h"
+#include "server/storage/block_codec.h"
+#include "server/storage/directory_builder.h"
 #include "server/storage/segment_format.h"
-#include "server/storage/segment_reader.h"
 
 namespace fairlead::storage {
 
 namespace {
-constexpr size_t kWriteBytes = 1 << 20;  // one write call
-
-size_t shared_prefix(std::string_view a, std::string_view b) {
-  return static_cast<size_t>(
-      std::mismatch(a.begin(), a.begin() + static_cast<ptrdiff_t>(std::min(a.size(), b.size())), b.begin()).first -
-      a.begin());
-}
+constexpr size_t kWriteBytes = 256 << 10;  // one write call; small enough to stay in the CPU cache
+// A few large records compress poorly, so a compressed block with fewer records than this may have twice the size.
+constexpr uint32_t kCompressedRecordsMin = 8;
 }  // namespace
 
 struct SegmentWriter::State {
   SegmentWriterArgs args;
   std::string path;
   std::unique_ptr<io::File> file;
-  uint64_t offset = 0;  // of the end of what was given to put()
-  std::string waiting;  // not written yet
+  uint64_t offset = 0;  // of the end of the file so far, without the open block
+  std::string waiting;  // not written yet; the open block is built in place at its end
   Sha256Hasher hash;
 
-  std::string block;  // open block: records
+  BlockCompressor compressor;
+  uint64_t saved_bytes = 0;
+  bool compressible = false;
+  BlockCodec last_codec = BlockCodec::kNone;
+
+  size_t block_bytes = 0;  // of the records in the open block
   uint32_t block_records = 0;
-  Place block_first;
 
   struct Block {
     Place first;
     uint64_t offset;
   };
   std::vector<Block> blocks;
-  uint64_t blocks_end = 0;
   uint64_t records = 0;
   Place first, last;
-
-  struct Entry {          // of the directory to be
-    uint64_t key_offset;  // in keys
-    uint32_t key_size;
-    mvcc::RecordMeta meta;
-  };
-  std::string keys;
-  std::vector<Entry> entries;
-
-  std::string_view key(const Entry& e) const { return std::string_view(keys).substr(e.key_offset, e.key_size); }
+  DirectoryBuilder directory;
 
   Status put(std::string_view data) {
     waiting.append(data);
@@ -66,7 +58,10 @@ struct SegmentWriter::State {
     hash.add(header);
     return put(header);
   }
+  Status index_record(std::string_view& in);
+  void count_in_block(size_t record_bytes);
   Status close_block();
+  Status seal_block(BlockCodec codec, size_t stored_bytes);
   Status put_table(SegmentFooter& footer);
   Status put_directory(SegmentFooter& footer);
   Status put_directory_block(std::string& entries_bytes, uint32_t count);
@@ -75,6 +70,7 @@ struct SegmentWriter::State {
 Result<std::unique_ptr<SegmentWriter>> SegmentWriter::create(io::Disk& disk, const SegmentWriterArgs& args) {
   auto state = std::make_unique<State>();
   state->args = args;
+  state->compressible = args.compression == Compression::kNone;
   state->path = args.dir + "/" + segment_file_name(args.number);
   ASSIGN_OR_RETURN(state->file, disk.open(state->path, io::OpenMode::kCreate));
   return std::unique_ptr<SegmentWriter>(new SegmentWriter(std::move(state)));
@@ -82,58 +78,94 @@ Result<std::unique_ptr<SegmentWriter>> SegmentWriter::create(io::Disk& disk, con
 
 SegmentWriter::SegmentWriter(std::unique_ptr<State> state) : state_(std::move(state)) {}
 SegmentWriter::~SegmentWriter() = default;
-uint64_t SegmentWriter::bytes() const { return state_->offset + state_->block.size(); }
+uint64_t SegmentWriter::bytes() const { return state_->offset + state_->saved_bytes + state_->block_bytes; }
 uint64_t SegmentWriter::records() const { return state_->records; }
+
+// Verifies the first record of `in`, removes it from there and adds it to the directory.
+Status SegmentWriter::State::index_record(std::string_view& in) {
+  Place place;
+  mvcc::KeyRecord key;
+  if (args.kind == SegmentKind::kKeys) {
+    ASSIGN_OR_RETURN(key, mvcc::decode_key_record(in));
+    place = place_of(key.position);
+  } else {
+    ASSIGN_OR_RETURN(mvcc::SideRecord r, mvcc::decode_side_record(in));
+    place = place_of(r.position);
+  }
+  if (records > 0 && place <= last) return internal_error(path + ": records out of order");
+  if (records == 0) {
+    RETURN_IF_ERROR(begin(place.major));
+    first = place;
+  }
+  if (args.kind == SegmentKind::kKeys) directory.add(key, first.major);
+  ++records;
+  last = place;
+  return {};
+}
+
+// Assigns the last record to the open block, and opens one if necessary.
+void SegmentWriter::State::count_in_block(size_t record_bytes) {
+  if (block_records++ == 0) {
+    blocks.push_back({last, offset});
+    waiting.append(kBlockHeaderBytes, '\0');
+  }
+  block_bytes += record_bytes;
+}
 
 Status SegmentWriter::add(std::string_view record) {
   State& s = *state_;
   std::string_view rest = record;
-  Place place;
-  mvcc::KeyRecord key;
-  if (s.args.kind == SegmentKind::kKeys) {
-    ASSIGN_OR_RETURN(key, mvcc::decode_key_record(rest));
-    place = place_of(key.position);
-  } else {
-    ASSIGN_OR_RETURN(mvcc::SideRecord r, mvcc::decode_side_record(rest));
-    place = place_of(r.position);
-  }
+  RETURN_IF_ERROR(s.index_record(rest));
   if (!rest.empty()) return internal_error(s.path + ": unexpected bytes after a record");
-  if (s.records > 0 && place <= s.last) return internal_error(s.path + ": records out of order");
-  if (s.records == 0) {
-    RETURN_IF_ERROR(s.begin(place.major));
-    s.first = place;
-  }
-  if (s.block_records > 0 && s.block.size() + record.size() > s.args.block_bytes) RETURN_IF_ERROR(s.close_block());
-  if (s.block_records == 0) s.block_first = place;
-  if (s.args.kind == SegmentKind::kKeys) {
-    s.entries.push_back(
-        {s.keys.size(),
-         static_cast<uint32_t>(key.key.size()),
-         {key.position, key.create, key.version, key.lease, static_cast<uint32_t>(key.value.size()), key.flags}});
-    s.keys.append(key.key);
-  }
-  s.block.append(record);
-  ++s.block_records;
-  ++s.records;
-  s.last = place;
+  const bool extend = s.last_codec == BlockCodec::kZstd && s.block_records < kCompressedRecordsMin;
+  if (s.block_bytes + record.size() > s.args.block_bytes * (extend ? 2 : 1)) RETURN_IF_ERROR(s.close_block());
+  s.count_in_block(record.size());
+  s.waiting.append(record);
   return {};
 }
 
+Status SegmentWriter::add_compressed(std::string_view records, std::string_view frame) {
+  State& s = *state_;
+  CHECK(s.args.compression == Compression::kZstd && frame.size() < records.size());
+  RETURN_IF_ERROR(s.close_block());
+  while (!records.empty()) {
+    const size_t before = records.size();
+    RETURN_IF_ERROR(s.index_record(records));
+    s.count_in_block(before - records.size());
+  }
+  s.waiting.append(frame);
+  return s.seal_block(BlockCodec::kZstd, frame.size());
+}
+
 Status SegmentWriter::State::close_block() {
-  std::string out;
-  out.reserve(kBlockHeaderBytes + block.size() + kCrcBytes);
-  put_fixed<uint32_t>(out, static_cast<uint32_t>(block.size()));
-  put_fixed<uint32_t>(out, block_records);
-  put_fixed<uint8_t>(out, 0);  // codec
-  put_fixed<uint8_t>(out, 0);  // key id
-  put_fixed<uint16_t>(out, 0);
-  out.append(block);
-  put_fixed<uint32_t>(out, placed_crc(args.random_id, offset, out));
-  hash.add(std::string_view(out).substr(out.size() - kCrcBytes));
-  blocks.push_back({block_first, offset});
-  block.clear();
-  block_records = 0;
-  return put(out);
+  if (block_records == 0) return {};
+  const std::string_view block = std::string_view(waiting).substr(waiting.size() - block_bytes);
+  if (args.compression == Compression::kZstd) {
+    if (const std::optional<std::string_view> frame = compressor.compress(block)) {
+      waiting.resize(waiting.size() - block_bytes);
+      waiting.append(*frame);
+      return seal_block(BlockCodec::kZstd, frame->size());
+    }
+  } else if (!compressible) {
+    compressible = compressor.probe(block);
+  }
+  return seal_block(BlockCodec::kNone, block_bytes);
+}
+
+// Fills in the header of the open block, and appends its checksum.
+Status SegmentWriter::State::seal_block(BlockCodec codec, size_t stored_bytes) {
+  const size_t size = kBlockHeaderBytes + stored_bytes;
+  char* block = waiting.data() + waiting.size() - size;
+  store_fixed(block, static_cast<uint32_t>(stored_bytes));
+  store_fixed(block + 4, std::exchange(block_records, 0));
+  store_fixed(block + 8, codec);
+  char crc[kCrcBytes];
+  store_fixed(crc, placed_crc(args.random_id, offset, {block, size}));
+  hash.add({crc, kCrcBytes});
+  saved_bytes += std::exchange(block_bytes, 0) - stored_bytes;
+  last_codec = codec;
+  offset += size;
+  return put({crc, kCrcBytes});
 }
 
 Status SegmentWriter::State::put_table(SegmentFooter& footer) {
@@ -166,15 +198,12 @@ Status SegmentWriter::State::put_directory_block(std::string& bytes, uint32_t co
 
 Status SegmentWriter::State::put_directory(SegmentFooter& footer) {
   footer.directory = offset;
-  std::sort(entries.begin(), entries.end(), [this](const Entry& a, const Entry& b) {
-    int order = key(a).compare(key(b));
-    return order != 0 ? order < 0 : a.meta.position < b.meta.position;
-  });
+  directory.sort();
   std::string bytes, index;
   uint32_t count = 0;
   std::string_view previous;
-  for (const Entry& e : entries) {
-    std::string_view k = key(e);
+  for (size_t i = 0; i < directory.size(); ++i) {
+    const auto [k, fields] = directory[i];
     if (count > 0 && bytes.size() >= args.block_bytes) {
       RETURN_IF_ERROR(put_directory_block(bytes, count));
       count = 0;
@@ -188,13 +217,7 @@ Status SegmentWriter::State::put_directory(SegmentFooter& footer) {
     const size_t shared = shared_prefix(previous, k);
     put_varint(bytes, shared);
     put_lengthed(bytes, k.substr(shared));
-    put_fixed<uint8_t>(bytes, e.meta.flags);
-    put_varint(bytes, static_cast<uint64_t>(e.meta.position.main) - first.major);
-    put_varint(bytes, static_cast<uint64_t>(e.meta.position.sub));
-    put_varint(bytes, static_cast<uint64_t>(e.meta.create));
-    put_varint(bytes, static_cast<uint64_t>(e.meta.version));
-    put_varint(bytes, zigzag(e.meta.lease));
-    put_varint(bytes, e.meta.value_size);
+    bytes.append(fields);
     previous = k;
     ++count;
   }
@@ -230,6 +253,8 @@ Result<SegmentInfo> SegmentWriter::finish() {
   info.last = s.last;
   info.records = s.records;
   info.hash = footer.hash;
+  info.saved_bytes = s.saved_bytes;
+  info.compressible = s.compressible;
   return info;
 }
 

@@ -15,12 +15,19 @@
 
 namespace fairlead::storage {
 
+enum class Compression : uint8_t {
+  kNone,
+  kDeferred,  // writes uncompressed blocks, and samples them to set SegmentInfo::compressible
+  kZstd,      // requires kLevelCompression
+};
+
 struct SegmentWriterArgs {
   std::string dir;
   SegmentKind kind = SegmentKind::kKeys;
   uint64_t number = 0;
   uint64_t random_id = 0;
   size_t block_bytes = 16 << 10;
+  Compression compression = Compression::kNone;
 };
 
 class SegmentWriter {
@@ -31,7 +38,9 @@ class SegmentWriter {
 
   // `record` is one encoded record; positions rise. The bytes are checked (CRC) on the way.
   Status add(std::string_view record);
-  uint64_t bytes() const;  // written so far, open block included
+  // Adds all records of another segment's block, and stores `frame`, their compressed form. Requires kZstd.
+  Status add_compressed(std::string_view records, std::string_view frame);
+  uint64_t bytes() const;  // so far, before compression; open block included
   uint64_t records() const;
   // Table, directory, footer, sync. The name is durable after the caller's directory sync.
   Result<SegmentInfo> finish();

@@ -1,6 +1,7 @@
 #include "server/storage/store.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "base/check.h"
@@ -13,8 +14,23 @@
 namespace fairlead::storage {
 
 namespace {
-constexpr io::Nanos kReapPause = 5 * io::kMillisecond;  // between two steps at a large file
+constexpr io::Nanos kReapPause = 5 * io::kMillisecond;  // between two steps
+constexpr size_t kReapBacklogFiles = 128;  // steps grow with each such number of waiting files, to keep up with writes
+
+StoreStats file_stats(const SharedManifest& manifest) {
+  StoreStats out;
+  for (const SegmentInfo& s : manifest.segments) {
+    ++out.segments;
+    out.bytes += s.size_bytes;
+    out.records += s.records;
+    out.dead_records += s.dead.count();
+    out.dead_bytes += s.dead_bytes;
+  }
+  for (const DeadFileInfo& f : manifest.dead_files) out.bytes += f.size_bytes;
+  out.dead_files = manifest.dead_files.size();
+  return out;
 }
+}  // namespace
 
 // --- files that nobody names any more
 // -----------------------------------------------------------------------------------
@@ -42,19 +58,22 @@ void Reaper::drain() {
     posted_ = !removing_.empty();
     if (!posted_) return;
   }
-  world_.workers->run([self = shared_from_this()] { self->remove_step(); },
-                      [self = shared_from_this()] {
-                        if (self->removing_.empty()) return self->drain();
-                        self->world_.loop->add_timer(self->world_.loop->now() + kReapPause, [self] { self->drain(); });
-                      });
+  world_.workers->run_background([self = shared_from_this()] { self->remove_step(); },
+                                 [self = shared_from_this()] {
+                                   if (self->removing_.empty()) return self->drain();
+                                   self->world_.loop->add_timer(self->world_.loop->now() + kReapPause,
+                                                                [self] { self->drain(); });
+                                 });
 }
 
 void Reaper::remove_step() {
+  uint64_t budget = step_bytes_ * (1 + removing_.size() / kReapBacklogFiles);
   while (!removing_.empty()) {
     const std::string& path = removing_.back();
     if (auto file = world_.disk->open(path, io::OpenMode::kReadWrite); file.is_ok()) {
       auto size = (*file)->size();
-      if (size.is_ok() && *size > step_bytes_ && (*file)->truncate(*size - step_bytes_).is_ok()) return;
+      if (size.is_ok() && *size > budget && (*file)->truncate(*size - budget).is_ok()) return;
+      if (size.is_ok()) budget -= std::min(budget, *size);
     }
     if (Status s = world_.disk->remove(path); !s.is_ok() && world_.disk->exists(path))
       world_.log->warn("failed to remove an obsolete file", {{"path", path}, {"error", s.message()}});
@@ -88,16 +107,7 @@ void Store::checkpoint(CheckpointArgs args, std::function<void(Status)> done) {
 }
 
 StoreStats Store::stats() const {
-  StoreStats out;
-  for (const SegmentInfo& s : core_->manifest_.shared.segments) {
-    ++out.segments;
-    out.bytes += s.size_bytes;
-    out.records += s.records;
-    out.dead_records += s.dead.count();
-    out.dead_bytes += s.dead_bytes;
-  }
-  for (const DeadFileInfo& f : core_->manifest_.shared.dead_files) out.bytes += f.size_bytes;
-  out.dead_files = core_->manifest_.shared.dead_files.size();
+  StoreStats out = core_->file_stats_;
   out.checkpoints = core_->checkpoints_;
   out.checkpoint_seconds_sum = core_->checkpoint_seconds_;
   out.block_reads = core_->block_reads_.load();
@@ -339,16 +349,16 @@ Result<std::shared_ptr<SegmentList>> Store::Core::open_list(const SharedManifest
                                                             const SegmentList* previous) const {
   auto list = std::make_shared<SegmentList>();
   list->shared = shared;
+  std::map<uint64_t, const SegmentList::Segment*> opened;
+  if (previous != nullptr)
+    for (const auto& p : previous->segments) opened[p.info.number] = &p;
   for (const SegmentInfo& info : shared.segments) {
     SegmentList::Segment s;
     s.info = info;
-    if (previous != nullptr)
-      for (const auto& p : previous->segments)
-        if (p.info.number == info.number) {
-          s.guard = p.guard;
-          s.reader = p.reader;
-        }
-    if (!s.reader) {
+    if (auto it = opened.find(info.number); it != opened.end()) {
+      s.guard = it->second->guard;
+      s.reader = it->second->reader;
+    } else {
       s.guard = std::make_shared<FileGuard>(reaper_, dir_ + "/" + segment_file_name(info.number));
       ASSIGN_OR_RETURN(s.reader, SegmentReader::open(*world_.disk, dir_, info, damages_));
     }
@@ -396,6 +406,7 @@ void Store::Core::adopt(Manifest manifest, std::shared_ptr<SegmentList> list) {
   std::erase_if(lists_, [](const auto& old) { return old.expired(); });
   lists_.push_back(list_);
   const auto& m = manifest_;
+  file_stats_ = file_stats(m.shared);
   identity_ = {m.local.cluster, m.local.member, m.local.store, m.local.start_counter};
   state_ = {m.shared.applied,  m.shared.applied_term,     m.shared.config,
             m.shared.revision, m.shared.compact_revision, m.shared.feature_level};

@@ -48,9 +48,11 @@ constexpr Code kFatal = Code::kUnavailable;
 
 struct StoreOptions {
   LogOptions log;
-  uint64_t segment_bytes_max = 64 << 20;  // key segments are closed at this size
+  uint64_t segment_bytes_max = 64 << 20;  // key segments are closed at this size, before compression
   size_t block_bytes = 16 << 10;
-  uint64_t reap_step_bytes = 8 << 20;  // a larger file is shortened by so much at a time before it is removed
+  uint64_t reap_step_bytes = 2 << 20;      // a larger file is shortened by so much at a time before it is removed
+  bool compression = true;                 // of new segments, from kLevelCompression on
+  uint64_t compress_bytes_min = 16 << 20;  // a smaller store is compressed only when it is defragmented
 };
 
 struct Identity {

@@ -14,6 +14,19 @@ namespace fairlead::storage {
 
 namespace {
 
+constexpr uint64_t kDeferredShareOfFree = 4;  // segments that wait for compression may take 1/N of the free space
+constexpr size_t kTailSamples = 1000;
+
+bool mostly_new_keys(const mvcc::FrozenTail& tail) {
+  uint64_t all = 0, created = 0;
+  for (size_t i = 0; i < tail.records.size(); i += 1 + tail.records.size() / kTailSamples) {
+    const std::string_view record = tail.records[i].record.view();
+    all += record.size();
+    if (mvcc::trusted_key_record(record).version == 1) created += record.size();
+  }
+  return 2 * created > all;
+}
+
 // One checkpoint on its worker. Everything it needs was copied on the loop; `list` is pinned meanwhile.
 class CheckpointJob {
  public:
@@ -54,9 +67,21 @@ class CheckpointJob {
     return bytes;
   }
 
+  // Compaction soon deletes most updates of existing keys, so the cleaner compresses only those that remain.
+  Compression choose_compression() const {
+    if (!core_->compresses_at(args_.feature_level)) return Compression::kNone;
+    const mvcc::FrozenTail& tail = *args_.tail;
+    const SegmentSizes sizes = manifest_.shared.sizes();
+    if (sizes.uncompressed_bytes + tail.bytes < core_->options_.compress_bytes_min) return Compression::kDeferred;
+    const Result<uint64_t> free = core_->world_.disk->free_bytes(core_->dir_);
+    const bool has_space = free.is_ok() && sizes.compressible_bytes + tail.bytes <= *free / kDeferredShareOfFree;
+    return has_space && !mostly_new_keys(tail) ? Compression::kDeferred : Compression::kZstd;
+  }
+
   Status write_files() {
     const mvcc::FrozenTail& tail = *args_.tail;
     RETURN_IF_ERROR(ensure_free_space(core_->world_, core_->dir_, bytes_needed()));
+    compression_ = choose_compression();
     std::vector<SegmentInfo> keys, side;
     for (const SegmentInfo& s : manifest_.shared.segments) (s.kind == SegmentKind::kKeys ? keys : side).push_back(s);
     RETURN_IF_ERROR(merge_dead(keys, args_.tail->dead_keys));
@@ -82,7 +107,7 @@ class CheckpointJob {
   }
 
   Result<std::unique_ptr<SegmentWriter>> new_segment(SegmentKind kind) {
-    const SegmentWriterArgs args = core_->new_segment_args(kind, mixed_id(id_seed_));
+    const SegmentWriterArgs args = core_->new_segment_args(kind, mixed_id(id_seed_), compression_);
     written_.push_back(args.dir + "/" + segment_file_name(args.number));
     return SegmentWriter::create(*core_->world_.disk, args);
   }
@@ -230,6 +255,7 @@ class CheckpointJob {
   Pin old_;
   Manifest manifest_;
   uint64_t id_seed_;
+  Compression compression_ = Compression::kNone;
   std::vector<std::string> written_;
   std::map<uint64_t, DeadList> new_parts_;  // by segment
   std::shared_ptr<SegmentList> list_;
@@ -252,19 +278,19 @@ void Store::Core::checkpoint(CheckpointArgs args, std::function<void(Status)> do
   busy_ = true;
   auto job = std::make_shared<CheckpointJob>(shared_from_this(), std::move(args), world_.random->next());
   const io::Nanos begin = world_.loop->now();
-  world_.workers->run([job] { job->run(); },
-                      [self = shared_from_this(), job, begin, done = std::move(done)] {
-                        if (self->closed_) return;
-                        self->busy_ = false;
-                        Status status = job->status();
-                        if (status.is_ok()) {
-                          ++self->checkpoints_;
-                          self->checkpoint_seconds_ +=
-                              static_cast<double>(self->world_.loop->now() - begin) / io::kSecond;
-                          self->adopt(job->take_manifest(), job->take_list());
-                        }
-                        done(status);
-                      });
+  world_.workers->run_background([job] { job->run(); },
+                                 [self = shared_from_this(), job, begin, done = std::move(done)] {
+                                   if (self->closed_) return;
+                                   self->busy_ = false;
+                                   Status status = job->status();
+                                   if (status.is_ok()) {
+                                     ++self->checkpoints_;
+                                     self->checkpoint_seconds_ +=
+                                         static_cast<double>(self->world_.loop->now() - begin) / io::kSecond;
+                                     self->adopt(job->take_manifest(), job->take_list());
+                                   }
+                                   done(status);
+                                 });
 }
 
 }  // namespace fairlead::storage

@@ -119,8 +119,11 @@ class Store::Core : public std::enable_shared_from_this<Store::Core> {
   void adopt(Manifest manifest, std::shared_ptr<SegmentList> list);
 
   uint64_t take_number() { return next_file_.fetch_add(1); }  // any thread
-  SegmentWriterArgs new_segment_args(SegmentKind kind, uint64_t random_id) {
-    return {dir_, kind, take_number(), random_id, options_.block_bytes};
+  SegmentWriterArgs new_segment_args(SegmentKind kind, uint64_t random_id, Compression compression) {
+    return {dir_, kind, take_number(), random_id, options_.block_bytes, compression};
+  }
+  bool compresses_at(uint32_t feature_level) const {
+    return options_.compression && feature_level >= kLevelCompression;
   }
   Status write(const Manifest& manifest);                     // blocking, any thread: durable when ok
 
@@ -140,6 +143,7 @@ class Store::Core : public std::enable_shared_from_this<Store::Core> {
   std::vector<std::weak_ptr<const SegmentList>> lists_;  // list_, and older ones that somebody may still read
   Identity identity_;
   StoreState state_;
+  StoreStats file_stats_;  // the sums over manifest_; stats() is called in every loop iteration
   std::atomic<uint64_t> next_file_{1};
   bool busy_ = false;
   bool closed_ = false;  // the Store is gone: nobody waits for results any more

@@ -799,17 +799,18 @@ bool cut_install(uint64_t n, End end, uint64_t seed, Member& from, const Snapsho
 }
 
 // A forced round of the cleaner, with a checkpoint in the middle of it: the state is never another than one of the two.
-template <bool kSplitLists>
+template <uint32_t kLevel>
 bool cut_cleaning(uint64_t n, End end, uint64_t seed) {
   FakeDisk disk;
   disk.seed = seed;
   Model before;
+  if (kLevel == kLevelCompression) before.feature_level = kLevel;
   OpenArgs args = tiny();
   args.options.reap_step_bytes = 3000;
   {
     Member member(&disk, args);
     for (int round = 0; round < 3; ++round) EXPECT_TRUE(member.checkpoint(before, step(before, 20, round)).is_ok());
-    if (kSplitLists) split_dead_lists(member, before);
+    if (kLevel == kLevelDeadParts) split_dead_lists(member, before);
   }
   disk.power_cut(Keep::kNone);
   Model after = before;
@@ -880,8 +881,9 @@ TEST(StoreCrash, EveryPointOfTheFirstSplitOfDeadLists) {
   EXPECT_GT(enumerate(cut_checkpoint<Lists::kSplitFirst>), 100u);
 }
 TEST(StoreCrash, EveryPointOfAMergeOfDeadFiles) { EXPECT_GT(enumerate(cut_checkpoint<Lists::kMerged>), 100u); }
-TEST(StoreCrash, EveryPointOfACleaning) { EXPECT_GT(enumerate(cut_cleaning<false>), 200u); }
-TEST(StoreCrash, EveryPointOfACleaningWithSplitDeadLists) { EXPECT_GT(enumerate(cut_cleaning<true>), 200u); }
+TEST(StoreCrash, EveryPointOfACleaning) { EXPECT_GT(enumerate(cut_cleaning<0>), 200u); }
+TEST(StoreCrash, EveryPointOfACleaningWithSplitDeadLists) { EXPECT_GT(enumerate(cut_cleaning<kLevelDeadParts>), 200u); }
+TEST(StoreCrash, EveryPointOfACleaningThatCompresses) { EXPECT_GT(enumerate(cut_cleaning<kLevelCompression>), 200u); }
 TEST(StoreCrash, EveryPointOfAFirstStart) { EXPECT_GT(enumerate(cut_first_start), 40u); }
 TEST_P(StoreFormats, EveryCrashPointOfAnInstall) {
   FakeDisk here;

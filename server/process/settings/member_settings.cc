@@ -136,6 +136,7 @@ Result<node::Config> node_config(const Options& o) {
   c.compact_hash_check = gate_enabled(o.feature_gates, "CompactHashCheck");
   c.compact_hash_check_interval = o.compact_hash_check_time_ms * io::kMillisecond;
   c.initial_corrupt_check = gate_enabled(o.feature_gates, "InitialCorruptCheck");
+  c.compression = o.fairlead_compression == "zstd";
   c.lease_checkpoint = gate_enabled(o.feature_gates, "LeaseCheckpoint");
   c.lease_checkpoint_interval = o.fairlead_lease_checkpoint_interval_ms * io::kMillisecond;
   c.free_space_floor_bytes = std::min({static_cast<uint64_t>(o.fairlead_free_space_floor_bytes),

@@ -203,7 +203,8 @@ class FakeDisk : public io::Disk {
     return std::vector<std::string>(names.begin(), names.end());
   }
   bool exists(const std::string& path) override { return seen_names_.count(path) || dirs_.count(path); }
-  Result<uint64_t> free_bytes(const std::string&) override { return uint64_t{1} << 40; }
+  Result<uint64_t> free_bytes(const std::string&) override { return bytes_free; }
+  uint64_t bytes_free = uint64_t{1} << 40;
   Result<std::unique_ptr<io::File>> lock(const std::string& path) override;
   std::string_view log_mode() const override { return "fake"; }
 
