@@ -1,7 +1,8 @@
 #include "server/net/h2_memory.h"
 
+#include <malloc.h>
+
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 #include <new>
 #include <vector>
@@ -55,25 +56,30 @@ bool is_slot(const void* pointer) {
   return reinterpret_cast<uintptr_t>(pointer) % kPageBytes == 0 && slabs.owns(static_cast<const char*>(pointer));
 }
 
-void* take(size_t size, void*) { return is_large(size) ? slabs.take() : std::malloc(size); }
+// The server's operator new caches more blocks than malloc does, and each call takes several.
+void* take(size_t size, void*) { return is_large(size) ? slabs.take() : ::operator new(size, std::nothrow); }
 
 void give(void* pointer, void*) {
   if (pointer && is_slot(pointer)) {
     slabs.free.push_back(static_cast<char*>(pointer));
   } else {
-    std::free(pointer);
+    ::operator delete(pointer);
   }
 }
 
-void* take_zeroed(size_t count, size_t size, void*) { return std::calloc(count, size); }
+void* take_zeroed(size_t count, size_t size, void*) {
+  size_t bytes = 0;
+  void* pointer = __builtin_mul_overflow(count, size, &bytes) ? nullptr : ::operator new(bytes, std::nothrow);
+  return pointer ? std::memset(pointer, 0, bytes) : nullptr;
+}
 
 void* resize(void* pointer, size_t size, void* user) {
   if (!pointer) return take(size, user);
-  if (!is_slot(pointer)) return std::realloc(pointer, size);
-  if (size <= kSlotBytes) return pointer;
-  void* larger = std::malloc(size);
+  const size_t capacity = is_slot(pointer) ? kSlotBytes : malloc_usable_size(pointer);
+  if (size <= capacity) return pointer;
+  void* larger = take(size, user);
   if (larger) {
-    std::memcpy(larger, pointer, kSlotBytes);
+    std::memcpy(larger, pointer, capacity);
     give(pointer, user);
   }
   return larger;
