@@ -21,6 +21,7 @@ def environment(extra: Variables | None = None) -> dict[str, str]:
     """Returns the environment without the variables that configure the tested programs, plus `extra`. None removes a variable."""
     settings = re.compile(r"(ETCD|ETCDCTL|ETCDUTL|FAIRLEADCTL|GOFAIL|AWS)_|(HTTPS?|ALL|NO)_PROXY$", re.IGNORECASE)
     inherited = {name: value for name, value in os.environ.items() if not settings.match(name)}
+    inherited |= {name: value for name, value in os.environ.items() if name == "ETCD_FAIRLEAD_IO_THREADS"}  # See e2e/README.md.
     return {name: str(value) for name, value in {**inherited, **(extra or {})}.items() if value is not None}
 
 

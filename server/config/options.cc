@@ -294,6 +294,10 @@ Status complete_options(Options& o) {
   if (o.fairlead_log_io != "auto" && o.fairlead_log_io != "uring" && o.fairlead_log_io != "pwrite")
     return invalid_argument("invalid value \"" + o.fairlead_log_io +
                             "\" for flag -fairlead-log-io: expected auto, uring or pwrite");
+  if (const auto threads = fairlead::parse_integer<unsigned>(o.fairlead_io_threads);
+      threads ? *threads > 64 : o.fairlead_io_threads != "auto")
+    return invalid_argument("invalid value \"" + o.fairlead_io_threads +
+                            "\" for flag -fairlead-io-threads: expected auto or a number from 0 to 64");
   return {};
 }
 

@@ -6,10 +6,15 @@
 #include "server/api_v2/api.h"
 #include "server/discovery_service/service.h"
 #include "server/identity/passwords.h"
+#include "server/net/stream_relay.h"
 
 namespace fairlead::server_member {
 
-Member::Member(const io::World& world, Settings settings) : world_(world), settings_(std::move(settings)) {}
+Member::Member(const io::World& world, Settings settings) : world_(world), settings_(std::move(settings)) {
+  if (settings_.client_server.io_threads.empty()) return;
+  relayed_net_ = net::relay_connections(*world.loop, *settings_.client_server.io_threads.front(), *world.net);
+  world_.net = relayed_net_.get();
+}
 
 Member::~Member() = default;
 
@@ -83,7 +88,9 @@ void Member::add_client_routes() {
 
 Status Member::start_servers() {
   client_server_ = std::make_unique<net::Server>(world_, settings_.client_server);
-  peer_server_ = std::make_unique<net::Server>(world_, net::ServerOptions());
+  net::ServerOptions peer_options;
+  if (relayed_net_) peer_options.io_threads.push_back(settings_.client_server.io_threads.front());
+  peer_server_ = std::make_unique<net::Server>(world_, std::move(peer_options));
   connection_budget_ = std::make_unique<ConnectionBudget>(world_, *node_, *client_server_, settings_.measure_memory);
   response_budget_ = std::make_unique<ResponseBudget>(*world_.loop, node_->reads(), *client_server_,
                                                       *connection_budget_, settings_.responses);

@@ -49,7 +49,7 @@ struct Settings {
   api_v2::Options api_v2;
   std::optional<discovery_service::Options> discovery_service;
   std::vector<api::Api::Feature> features;  // the feature gates, as reported in /metrics
-  net::ServerOptions client_server;
+  net::ServerOptions client_server;         // Peer connections use the first of its I/O threads.
   ResponseLimits responses;      // limits the memory that responses use
   MeasureMemory measure_memory;  // returns the process's memory usage
   Listeners listeners;
@@ -105,6 +105,7 @@ class Member {
   Callbacks callbacks_;
   Phase phase_ = Phase::kNew;
   // Each field depends on those above it, and is destroyed before them.
+  std::unique_ptr<io::Net> relayed_net_;  // with I/O threads
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::AutoCompactor> compactor_;
   std::unique_ptr<api_v2::Api> api_v2_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "server/net/reactor.h"
+#include "server/net/stream_relay.h"
 #include "server/tls/stream.h"
 
 namespace fairlead::net {
@@ -12,6 +14,7 @@ constexpr std::string_view kHttp2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr char kTlsHandshakeByte = 0x16;
 constexpr size_t kHttp2PrefixBytes = 4;  // "PRI " is no HTTP/1.1 method
 
+constexpr size_t kSniffBytes = 1024;
 constexpr size_t kMemoryCheckBytes = 1 << 20;
 
 // With the kernel's socket.
@@ -57,6 +60,8 @@ Connection::Connection(Core& core, std::unique_ptr<io::Stream> stream, Router& r
 
 Connection::~Connection() {
   if (!dead()) abort(unavailable("server stopped"));
+  if (moved_) return;
+  if (link_) link_->reactor->on_closed(*link_);
   --core_.stats.connections_open;
   core_.stats.connection_bytes -= idle_connection_bytes(secure_);
   core_.stats.buffer_bytes -= buffer_bytes_;
@@ -75,13 +80,16 @@ void Connection::shed() {
 }
 
 void Connection::on_readable() {
-  if (dead()) return;
+  if (dead() || (link_ && !link_->reactor->may_read(*link_))) return;
   std::span<char> buffer = thread_read_buffer();
+  // Requests are left for the reactor to read, so that its flow control covers them.
+  if (state_ == State::kSniffing && !core_.reactors.empty()) buffer = buffer.first(kSniffBytes);
   io::IoResult got = stream_->read(buffer);
   if (got.bytes > 0) {
     core_.stats.received_bytes += got.bytes;
     last_read_ = core_.loop.now();
     feed({buffer.data(), got.bytes});
+    if (link_) link_->reactor->on_input(got.bytes);
     count_buffers();
     if (core_.unchecked_bytes >= kMemoryCheckBytes) core_.check_memory();
   }
@@ -113,6 +121,8 @@ void Connection::sniff() {
     state_ = State::kDead;
     std::unique_ptr<io::Stream> stream = std::move(stream_);
     core_.on_dead(*this);
+    if (const auto& threads = core_.options.io_threads; !threads.empty())
+      stream = relay_stream(core_.loop, *threads.front(), std::move(stream));
     protocol(std::move(stream), std::move(first_));
     return;
   }
@@ -125,6 +135,7 @@ void Connection::sniff() {
   }
   if (may_become(first_, kHttp2Preface)) {
     if (first_.size() < kHttp2PrefixBytes) return;
+    if (!core_.reactors.empty() && io::detach(*stream_)) return move_to_reactor();
     session_ = make_h2_session(core_, *this);
   } else {
     session_ = make_http1_session(core_, *this);
@@ -132,6 +143,25 @@ void Connection::sniff() {
   state_ = State::kSession;
   std::string first = std::exchange(first_, std::string());
   if (core_.draining) session_->drain();
+  feed(first);
+}
+
+void Connection::move_to_reactor() {
+  auto link = std::make_shared<Link>();
+  link->router = &router_;
+  link->peer_address = peer_address_;
+  link->local_address = local_address();
+  link->peer_common_name = peer_common_name_;
+  link->idle_bytes = idle_connection_bytes(secure_);
+  state_ = State::kDead;
+  moved_ = true;
+  core_.on_dead(*this);
+  Reactor& least_used = **std::ranges::min_element(core_.reactors, {}, &Reactor::connection_count);
+  least_used.adopt(std::move(link), std::move(stream_), std::move(first_));
+}
+
+void Connection::start_on_reactor(std::shared_ptr<Link> link, std::string_view first) {
+  link_ = std::move(link);
   feed(first);
 }
 

@@ -33,6 +33,10 @@ class Connection final : public io::StreamHandler {
   void replace_session(std::unique_ptr<Session> next);
   bool dead() const { return state_ == State::kDead; }
 
+  // On an I/O thread: continues a connection from which the event loop has read `first`.
+  void start_on_reactor(std::shared_ptr<Link> link, std::string_view first);
+  Link* link() const { return link_.get(); }  // null on the event loop
+
   Router& router() const { return router_; }
   const std::string& peer_address() const { return peer_address_; }
   std::string local_address() const { return stream_ ? stream_->local_address() : std::string(); }
@@ -68,6 +72,7 @@ class Connection final : public io::StreamHandler {
   void measure_pace(io::Nanos now);
   void count_buffers();
   void sniff();
+  void move_to_reactor();
   void feed(std::string_view bytes);
   void end_of_input();
   void close_after_flush(bool dropped);
@@ -75,6 +80,7 @@ class Connection final : public io::StreamHandler {
 
   Core& core_;
   Router& router_;
+  std::shared_ptr<Link> link_;
   std::unique_ptr<io::Stream> stream_;
   std::unique_ptr<Session> session_;
   std::unique_ptr<Session> replaced_;
@@ -90,6 +96,7 @@ class Connection final : public io::StreamHandler {
   bool blocked_ = false;  // the socket is full
   bool closing_ = false;  // linger once out_ is empty
   bool dropped_ = false;
+  bool moved_ = false;  // to a reactor; it still counts as open
   io::Nanos opened_;
   io::Nanos last_read_;
   io::Nanos last_write_;  // progress, or nothing to write

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "server/net/gzip.h"
 #include "server/net/h2_session.h"
+#include "server/net/reactor.h"
 
 namespace fairlead::net {
 
@@ -37,6 +38,10 @@ bool is_grpc_content_type(std::string_view type) {
 }
 
 }  // namespace
+
+Status err_too_much_input() {
+  return Status(Code::kResourceExhausted, "too many bytes of unfinished requests on this connection");
+}
 
 CallObserver* GrpcCall::observer() const { return session_->connection().router().observer(); }
 
@@ -78,23 +83,34 @@ void GrpcCall::release() {
   half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ =
       drain_callback_pending_ = false;
   gzip_ = unknown_encoding_ = false;
-  observed_ = ranked_large_ = false;
+  started_ = observed_ = ranked_large_ = false;
   note() = {};
   mine->give(this);
 }
 
 void GrpcCall::end(const Status& status) {
   done_ = true;
-  if (route_) ++route_->stats.handled[static_cast<size_t>(status.code())];
+  if (!link()) {
+    if (route_) ++route_->stats.handled[static_cast<size_t>(status.code())];
+  } else if (relayed.relay) {
+    relayed.relay->on_end(*this, status, !finished_);
+  } else if (route_ && !started_) {
+    link()->reactor->calls().on_refused(*route_, status.code());
+  }
   if (std::exchange(observed_, false)) {
     observer()->on_end(*this, *route_, status, reply_);
     note().request = Bytes();
   }
-  if (route_ && session_->core().options.measure_handling) record_handling_time();
+  if (began_ >= 0) count_handling_time(route_->stats, session_->core().loop.now_precise() - began_);
   session_->core().deadlines.remove(*this);
-  release_headers();
+  if (!relayed.relay) release_headers();
   // It may be running right now: it goes at the end of the turn.
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
+}
+
+void GrpcCall::end_relay() {
+  relayed.relay = nullptr;
+  release_headers();
 }
 
 void GrpcCall::cancel(const Status& reason, bool notify_client) {
@@ -213,24 +229,25 @@ bool GrpcCall::check_request() {
   return true;
 }
 
-void GrpcCall::record_handling_time() {
-  if (began_ < 0) return;
-  double seconds = static_cast<double>(session_->core().loop.now_precise() - std::exchange(began_, -1)) / 1e9;
+void count_handling_time(MethodStats& stats, io::Nanos duration) {
+  double seconds = static_cast<double>(duration) / 1e9;
   auto bucket = std::lower_bound(kHandlingBucketsSeconds.begin(), kHandlingBucketsSeconds.end(), seconds);
-  ++route_->stats.handling_buckets[static_cast<size_t>(bucket - kHandlingBucketsSeconds.begin())];
-  route_->stats.handling_seconds_sum += seconds;
+  ++stats.handling_buckets[static_cast<size_t>(bucket - kHandlingBucketsSeconds.begin())];
+  stats.handling_seconds_sum += seconds;
 }
 
 void GrpcCall::start() {
   Core& core = session_->core();
   if (!check_request()) return;
+  started_ = true;
+  if (DeadlineEntry::deadline != 0) core.deadlines.add(*this);
+  if (link()) return link()->reactor->calls().on_start(*this, *link(), *route_);
   ++route_->stats.started;
   if (core.options.measure_handling) began_ = core.loop.now_precise();
   if (CallObserver* watching = observer()) {
     observed_ = true;
     watching->on_start(*this, *route_);
   }
-  if (DeadlineEntry::deadline != 0) core.deadlines.add(*this);
   if (route_->kind == MethodKind::kUnary) return;
   CallRef keep(this);
   if (const Router::Guard& guard = session_->connection().router().guard()) {
@@ -261,9 +278,7 @@ void GrpcCall::on_data(std::string_view bytes, bool last_frame) {
   }
   if (!session_) return;
   account_held(before);
-  if (!done_ && session_->over_held()) {
-    finish(Status(Code::kResourceExhausted, "too many bytes of unfinished requests on this connection"));
-  }
+  if (!done_ && session_->over_held()) finish(err_too_much_input());
 }
 
 void GrpcCall::deliver(std::string_view bytes) {
@@ -275,7 +290,7 @@ void GrpcCall::deliver(std::string_view bytes) {
       case MessageReader::Step::kNeedMore:
         break;
       case MessageReader::Step::kMessage:
-        if (reader_.compressed()) {
+        if (reader_.compressed() && !link()) {
           Result<Bytes> plain = gunzip(message.view(), size_max);
           if (!plain.is_ok()) {
             finish(plain.status());
@@ -300,9 +315,10 @@ void GrpcCall::deliver(std::string_view bytes) {
 }
 
 void GrpcCall::take_message(Bytes message) {
-  ++route_->stats.messages_received;
+  if (!link()) ++route_->stats.messages_received;
   if (route_->kind != MethodKind::kUnary) {
     have_request_ = true;
+    if (relayed.relay) return relayed.relay->on_message(*this, message, reader_.compressed());
     if (observed_) observer()->on_request(*this, *route_, message);
     if (handler_) handler_->on_message(*this, std::move(message));
   } else if (have_request_) {
@@ -340,6 +356,7 @@ void GrpcCall::on_end_of_input() {
     finish(Status(Code::kInternal, "missing request message in a server-streaming RPC"));
   } else if (route_->kind != MethodKind::kUnary) {
     CallRef keep(this);
+    if (relayed.relay) relayed.relay->on_half_close(*this);
     if (handler_) handler_->on_half_close(*this);
   } else if (!have_request_) {
     finish(Status(Code::kInternal, "missing request message in a unary RPC"));
@@ -354,11 +371,20 @@ void GrpcCall::dispatch() {
   size_t before = held_bytes();
   Bytes request = std::exchange(request_, Bytes());
   account_held(before);
+  if (relayed.relay) return relayed.relay->on_message(*this, request, reader_.compressed());
   if (observed_) observer()->on_request(*this, *route_, request);
   if (const Router::Guard& guard = session_->connection().router().guard()) {
     if (Status s = guard(*this, *route_, &request); !s.is_ok()) return finish(s);
   }
   route_->unary(CallRef(this), std::move(request));
+}
+
+void GrpcCall::requeue(const Bytes& request) {
+  if (done_) return;
+  request_ = request;
+  session_->held(static_cast<ptrdiff_t>(request.size()));
+  session_->mark_dirty();
+  session_->over_queue(*this) ? session_->wait_for_room(*this) : dispatch();
 }
 
 // --- answer
@@ -378,7 +404,7 @@ void GrpcCall::push(std::span<const Bytes> parts) {
   rank();
   if (unary()) session_->on_unary_reply(*this, out.bytes());
   session_->queued(static_cast<ptrdiff_t>(out.bytes() - before), unary());
-  ++route_->stats.messages_sent;
+  if (!link()) ++route_->stats.messages_sent;
 }
 
 void GrpcCall::send_message(std::span<const Bytes> parts) {
@@ -431,7 +457,7 @@ void GrpcCall::on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gz
   rank();
   if (unary()) session_->on_unary_reply(*this, out.bytes());
   session_->queued(static_cast<ptrdiff_t>(out.bytes() - before), unary());
-  ++route_->stats.messages_sent;
+  if (!link()) ++route_->stats.messages_sent;
   reply_ = parts;
   finish(Status());
   reply_ = {};
@@ -504,6 +530,7 @@ ssize_t GrpcCall::read_data(size_t length, uint32_t* flags) {
 void GrpcCall::on_sent(size_t bytes) {
   session_->queued(-static_cast<ptrdiff_t>(bytes), unary());
   session_->on_data_sent();
+  if (relayed.relay) return relayed.relay->on_sent(*this);
   size_t now = out.bytes();
   if (handler_ && !drain_callback_pending_ && now <= drain_mark_ && now + bytes > drain_mark_) {
     drain_callback_pending_ = true;

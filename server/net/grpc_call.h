@@ -8,11 +8,18 @@
 #include <vector>
 
 #include "server/net/call.h"
+#include "server/net/call_relay.h"
 #include "server/net/deadlines.h"
 #include "server/net/grpc_wire.h"
 #include "server/net/h2_stream.h"
 
 namespace fairlead::net {
+
+Status err_too_much_input();  // ServerOptions::connection_partial_bytes_max is exceeded
+void count_handling_time(MethodStats& stats, io::Nanos duration);
+inline bool may_have_long_reply(const Router::Route& route, const Bytes& request, bool compressed) {
+  return compressed ? route.may_be_long != never_long : !route.may_be_long || route.may_be_long(request);
+}
 
 // States: open -> done (finished or cancelled) -> detached (stream closed). The session, which is the HTTP/2
 // connection, holds one reference until the call is detached.
@@ -57,8 +64,13 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   // The session bounds the queued responses of unary calls. Stream handlers do their own flow control.
   bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
   // Returns whether the response may be large.
-  bool may_be_long() const { return !route_->may_be_long || route_->may_be_long(request_); }
+  bool may_be_long() const { return may_have_long_reply(*route_, request_, relayed.relay && reader_.compressed()); }
 
+  // --- for the relay, on an I/O thread
+  void requeue(const Bytes& request);  // undoes dispatch(), because the connection's send queue was full
+  void end_relay();
+
+  RelayState relayed;
   CallPool* pool = nullptr;
 
  private:
@@ -72,12 +84,13 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void refuse_http(const char* http_status, const Status& status);
   void deliver(std::string_view bytes);  // splits input into messages for take_message()
   void take_message(Bytes message);      // passes it to the stream handler, or stores a unary request
-  void account_held(size_t before);  // reports the change in held_bytes(), the buffered input, to the session
-  void record_handling_time();
+  void account_held(size_t before);      // reports the change in held_bytes(), the buffered input, to the session
   bool check_request();  // fails the call and returns false if its headers or method are invalid
   bool may_be_plain_http() const;
   void end(const Status& status);  // updates the metrics and frees the call's resources
   CallObserver* observer() const;
+  // On an I/O thread, the relay runs the method and counts it in MethodStats.
+  Link* link() const { return session_->connection().link(); }
 
   CallRef self_;  // the session's reference
   Router::Route* route_ = nullptr;
@@ -90,7 +103,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   size_t drain_mark_ = kDrainMarkDefaultBytes;
   uint32_t header_bytes_ = 0;
   io::Nanos began_ = -1;  // set only if handling time is measured
-  bool done_ = false;
+  bool started_ = false, done_ = false;
   bool paused_ = false, delivering_ = false, half_close_reported_ = false, have_request_ = false;
   bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, drain_callback_pending_ = false;
   bool observed_ = false;          // the router's CallObserver is notified about this call

@@ -154,7 +154,18 @@ void H2HttpRequest::dispatch() {
   request.peer_address = session_->connection().peer_address();
   request.secure = true;
   request.peer_common_name = session_->connection().peer_common_name();
-  session_->connection().router().http()(std::move(request), std::make_unique<Reply>(*this));
+  Link* link = session_->connection().link();
+  if (!link) return session_->connection().router().http()(std::move(request), std::make_unique<Reply>(*this));
+  if (!relay_) relay_ = std::make_shared<PageRelay>(*link, *this, std::make_unique<Reply>(*this));
+  relay_->dispatch(std::move(request));
+}
+
+void H2HttpRequest::requeue(std::string body) {
+  --session_->core().stats.http_requests_total;
+  body_ = std::move(body);
+  session_->held(static_cast<ptrdiff_t>(body_.size()));
+  session_->mark_dirty();
+  on_end_of_input();
 }
 
 void H2HttpRequest::send_head(const HttpResponse& response, std::optional<size_t> size) {
@@ -217,6 +228,7 @@ void H2HttpRequest::finish() {
 }
 
 void H2HttpRequest::on_sent(size_t bytes) {
+  if (relay_) relay_->on_sent(bytes);
   session_->queued(-static_cast<ptrdiff_t>(bytes), true);
   session_->on_data_sent();
 }

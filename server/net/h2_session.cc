@@ -7,6 +7,7 @@
 #include "server/net/grpc_call.h"
 #include "server/net/h2_memory.h"
 #include "server/net/h2_page.h"
+#include "server/net/reactor.h"
 
 namespace fairlead::net {
 
@@ -245,6 +246,7 @@ void H2Session::refuse_stream(int32_t stream_id) {
 }
 
 void H2Session::after_flush() {
+  if (Link* link = connection_.link()) link->set_queued_bytes(queued_);
   if (!waiting_.empty() && queued_ < core_.options.connection_queue_bytes_max) run_waiting();
   if (drained_.empty()) return;
   std::vector<CallRef> drained = std::exchange(drained_, {});

@@ -51,8 +51,7 @@ class H2Session final : public Session {
   void queued(ptrdiff_t delta, bool unary);
   template <typename CallOrRequest>
   bool over_queue(const CallOrRequest& stream) const {
-    size_t most = core_.options.connection_queue_bytes_max;
-    return queued_ >= most && (queued_ >= 2 * most || stream.may_be_long());
+    return is_over_queue(core_.options, queued_, [&] { return stream.may_be_long(); });
   }
   void held(ptrdiff_t delta) { held_ += static_cast<size_t>(delta); }
   bool over_held() const { return held_ > core_.options.connection_partial_bytes_max; }

@@ -4,8 +4,9 @@
 #include <list>
 #include <utility>
 
-#include "server/net/connection.h"
+#include "server/net/connection_set.h"
 #include "server/net/grpc_call.h"
+#include "server/net/reactor.h"
 #include "server/net/server_core.h"
 
 namespace fairlead::net {
@@ -105,136 +106,139 @@ void Core::flush_turn() {
 // --- the server
 // ----------------------------------------------------------------------------------------------------
 
+namespace {
+
+// A connection that may be closed to free memory. One on an I/O thread may close by itself meanwhile.
+struct Candidate {
+  Connection* local = nullptr;
+  std::shared_ptr<Link> link;
+  size_t bytes = 0;
+  const std::string& peer_address() const { return link ? link->peer_address : local->peer_address(); }
+};
+
+}  // namespace
+
 struct Server::Impl {
   Impl(io::World& world, ServerOptions options);
   ~Impl();
   void accept(std::unique_ptr<io::Stream> stream, Router& router, std::string peer_common_name = {});
+  size_t connection_count() const;
+  const ServerStats& stats();
   void turn();
-  void bury();
-  void sweep();
-  void arm_sweep();
   void stop();
   void check_drained();
   void check_memory();
+  std::vector<Candidate> largest_connections(size_t (*bytes_of)(const Connection&));
+  void close(std::span<const Candidate> chosen, void (*how)(Connection&));
 
   Core core;
   tls::Handshakes handshakes;
   std::list<tls::ListenOptions> tls_listens;
   std::vector<std::unique_ptr<io::Listener>> listeners;
-  std::vector<std::unique_ptr<Connection>> connections;
-  std::vector<std::unique_ptr<Connection>> dead;
+  ConnectionSet connections{core};
   std::function<void()> on_drained;
   MemoryGuard* memory = nullptr;
   uint64_t hook = 0;
-  io::TimerId sweep_timer = 0;
-  io::Nanos sweep_due = 0;  // while the timer is set
+  bool stats_collected = false;  // from the reactors, in this iteration
 };
 
 Server::Impl::Impl(io::World& world, ServerOptions options)
     : core(world, std::move(options)), handshakes(world, core.options.tls_fresh_max, core.options.tls_begun_max) {
   hook = core.loop.add_turn_hook([this] { turn(); });
   core.check_memory = [this] { check_memory(); };
-  core.on_dead = [this](Connection& connection) {
-    size_t index = connection.index;
-    if (index == SIZE_MAX) return;
-    connection.index = SIZE_MAX;
-    dead.push_back(std::move(connections[index]));
-    if (index + 1 != connections.size()) {
-      connections[index] = std::move(connections.back());
-      connections[index]->index = index;
-    }
-    connections.pop_back();
-    core.quiet_until[index] = core.quiet_until.back();
-    core.quiet_until.pop_back();
-  };
+  for (io::Thread* thread : core.options.io_threads) core.reactors.push_back(std::make_shared<Reactor>(core, *thread));
 }
 
 Server::Impl::~Impl() {
   stop();
-  bury();
+  for (const auto& reactor : core.reactors) reactor->calls().end_turn();
+  check_drained();
   core.loop.remove_turn_hook(hook);
-  if (sweep_timer) core.loop.cancel_timer(sweep_timer);
 }
 
 void Server::Impl::accept(std::unique_ptr<io::Stream> stream, Router& router, std::string peer_common_name) {
-  if (connections.size() >= core.options.connections_max || core.draining || (memory && !memory->admits_connection())) {
+  if (connection_count() >= core.options.connections_max || core.draining || (memory && !memory->admits_connection())) {
     if (!core.draining) ++core.stats.connections_refused;
     return;  // closed
   }
-  auto connection = std::make_unique<Connection>(core, std::move(stream), router, std::move(peer_common_name));
-  connection->index = connections.size();
-  connections.push_back(std::move(connection));
-  core.quiet_until.push_back(0);
-  arm_sweep();
+  connections.add(std::move(stream), router, std::move(peer_common_name));
+}
+
+size_t Server::Impl::connection_count() const {
+  size_t count = connections.open().size();
+  for (const auto& reactor : core.reactors) count += reactor->connection_count();
+  return count;
+}
+
+const ServerStats& Server::Impl::stats() {
+  if (!std::exchange(stats_collected, true))
+    for (const auto& reactor : core.reactors) reactor->collect_stats();
+  return core.stats;
 }
 
 void Server::Impl::turn() {
-  if (sweep_timer && core.loop.now() >= sweep_due) sweep();
-  if (!core.dirty.empty() || !core.graveyard.empty()) core.flush_turn();
-  check_memory();
-  if (!dead.empty()) bury();
+  connections.end_turn();
+  for (const auto& reactor : core.reactors) reactor->calls().end_turn();
+  stats_collected = false;
+  check_drained();
+}
+
+// Returns the connections of all threads for which `bytes_of` is not 0, the largest first.
+std::vector<Candidate> Server::Impl::largest_connections(size_t (*bytes_of)(const Connection&)) {
+  std::vector<Candidate> found;
+  const auto add = [&](const ConnectionSet& set) {
+    for (const auto& connection : set.open()) {
+      Link* link = connection->link();
+      if (const size_t bytes = bytes_of(*connection); bytes > 0)
+        found.push_back({link ? nullptr : connection.get(), link ? link->shared_from_this() : nullptr, bytes});
+    }
+  };
+  add(connections);
+  for (const auto& reactor : core.reactors) reactor->with_connections(add);
+  std::ranges::stable_sort(found, std::greater(), &Candidate::bytes);
+  return found;
+}
+
+void Server::Impl::close(std::span<const Candidate> chosen, void (*how)(Connection&)) {
+  if (chosen.empty()) return;
+  for (const Candidate& one : chosen)
+    if (one.local) how(*one.local);
+  for (const auto& reactor : core.reactors) {
+    reactor->with_connections([&](const ConnectionSet&) {
+      for (const Candidate& one : chosen)
+        if (one.link && one.link->reactor == reactor.get() && one.link->connection) how(*one.link->connection);
+    });
+  }
 }
 
 // Frees an eighth of the buffers at a time. What that returns to the system is known only afterwards.
 void Server::Impl::check_memory() {
   core.unchecked_bytes = 0;
-  if (!memory || !memory->exhausted() || connections.empty()) return;
-  std::vector<Connection*> largest;
-  for (const auto& connection : connections) largest.push_back(connection.get());
-  std::ranges::stable_sort(largest, std::greater(), &Connection::buffer_bytes);
-  const uint64_t before = core.stats.buffer_bytes;
-  size_t closed = 0;
-  while (closed < largest.size() && largest[closed]->buffer_bytes() > 0 && core.stats.buffer_bytes > before / 8 * 7)
-    largest[closed++]->shed();
+  if (!memory || !memory->exhausted()) return;
+  const std::vector<Candidate> largest = largest_connections(
+      [](const Connection& c) { return c.buffer_bytes() + (c.link() ? c.link()->paused_bytes : 0); });
+  // The I/O threads have now written what they could, which may have been enough.
+  if (largest.empty() || (!core.reactors.empty() && !memory->exhausted())) return;
+  const uint64_t wanted = core.stats.buffer_bytes - core.stats.buffer_bytes / 8 * 7;
+  size_t closed = 0, freed = 0;
+  while (closed < largest.size() && freed < wanted) freed += largest[closed++].bytes;
+  close({largest.data(), closed}, [](Connection& c) { c.shed(); });
   core.stats.connections_shed += closed;
   if (core.world.log)
-    core.world.log->warn("memory is almost exhausted: closed the client connections with the largest buffers",
-                         {{"connections", closed},
-                          {"buffer-bytes", before - core.stats.buffer_bytes},
-                          {"remote-addr", largest.front()->peer_address()}});
-}
-
-void Server::Impl::bury() {
-  std::vector<std::unique_ptr<Connection>> gone = std::exchange(dead, {});
-  for (auto& connection : gone) {
-    if (connection->dirty) std::erase(core.dirty, connection.get());
-  }
-  gone.clear();
-  core.graveyard.clear();
-  check_drained();
+    core.world.log->warn(
+        "memory is almost exhausted: closed the client connections with the largest buffers",
+        {{"connections", closed}, {"buffer-bytes", freed}, {"remote-addr", largest.front().peer_address()}});
 }
 
 void Server::Impl::check_drained() {
-  if (!core.draining || !connections.empty() || !on_drained) return;
-  std::exchange(on_drained, nullptr)();
-}
-
-// The first iteration after the interval sweeps. So the sweep shares the wakeup of a Raft tick, where there is one.
-void Server::Impl::arm_sweep() {
-  constexpr io::Nanos kSlack = kSweepInterval / 8;
-  if (sweep_timer || connections.empty()) return;
-  sweep_due = core.loop.now() + kSweepInterval;
-  sweep_timer = core.loop.add_timer(sweep_due + kSlack, [this] { sweep(); });
-}
-
-void Server::Impl::sweep() {
-  core.loop.cancel_timer(std::exchange(sweep_timer, 0));
-  io::Nanos now = core.loop.now();
-  for (size_t i = connections.size(); i > 0; --i) {
-    if (i > connections.size() || core.quiet_until[i - 1] > now) continue;
-    Connection& connection = *connections[i - 1];
-    connection.sweep(now);
-    // Others may have gone with it: its place may be another one now.
-    if (connection.index != SIZE_MAX) core.quiet_until[connection.index] = connection.quiet_until();
-  }
-  arm_sweep();
+  if (on_drained && connection_count() == 0) std::exchange(on_drained, nullptr)();
 }
 
 void Server::Impl::stop() {
   listeners.clear();
   handshakes.stop();
-  core.draining = true;
-  while (!connections.empty()) connections.back()->abort(unavailable("server stopped"));
+  connections.stop();
+  for (const auto& reactor : core.reactors) reactor->stop();
 }
 
 Server::Server(io::World& world, ServerOptions options) : impl_(std::make_unique<Impl>(world, std::move(options))) {}
@@ -277,12 +281,10 @@ void Server::serve(std::unique_ptr<io::Stream> stream, Router& router, std::stri
 void Server::drain(std::function<void()> done) {
   impl_->listeners.clear();
   impl_->handshakes.stop();
-  impl_->core.draining = true;
   impl_->on_drained = std::move(done);
-  for (size_t i = impl_->connections.size(); i > 0; --i) impl_->connections[i - 1]->drain();
-  impl_->core.loop.post([alive = impl_->core.self, impl = impl_.get()] {
-    if (*alive) impl->check_drained();
-  });
+  impl_->connections.drain();
+  for (const auto& reactor : impl_->core.reactors) reactor->drain();
+  impl_->core.ask_for_turn();
 }
 
 void Server::set_memory_guard(MemoryGuard* guard) { impl_->memory = guard; }
@@ -292,26 +294,25 @@ void Server::stop() { impl_->stop(); }
 const ServerOptions& Server::options() const { return impl_->core.options; }
 size_t Server::drop_slow_readers(size_t bytes) {
   Core& core = impl_->core;
-  if (core.stats.unread_bytes < bytes) return 0;
-  std::vector<Connection*> slow;
+  if (stats().unread_bytes < bytes) return 0;
+  const std::vector<Candidate> slow =
+      impl_->largest_connections([](const Connection& c) { return c.reads_slowly() ? c.unread_bytes() : 0; });
   size_t slow_bytes = 0;
-  for (const auto& connection : impl_->connections)
-    if (connection->reads_slowly()) slow_bytes += slow.emplace_back(connection.get())->unread_bytes();
-  std::stable_sort(slow.begin(), slow.end(), [](auto* a, auto* b) { return a->unread_bytes() > b->unread_bytes(); });
-  size_t dropped = 0;
-  for (; dropped < slow.size() && core.stats.unread_bytes >= bytes && slow_bytes >= bytes / 2; ++dropped) {
-    Connection& connection = *slow[dropped];
-    slow_bytes -= connection.unread_bytes();
+  for (const Candidate& one : slow) slow_bytes += one.bytes;
+  size_t dropped = 0, freed = 0;
+  while (dropped < slow.size() && core.stats.unread_bytes >= bytes + freed && slow_bytes - freed >= bytes / 2) {
+    const Candidate& one = slow[dropped++];
+    freed += one.bytes;
     if (core.world.log)
       core.world.log->warn("closed the connection of a slow reader to free response memory for other reads",
-                           {{"remote-addr", connection.peer_address()}, {"unread-bytes", connection.unread_bytes()}});
-    connection.abort(unavailable("the client reads too slowly"));
+                           {{"remote-addr", one.peer_address()}, {"unread-bytes", one.bytes}});
   }
+  impl_->close({slow.data(), dropped}, [](Connection& c) { c.abort(unavailable("the client reads too slowly")); });
   core.stats.connections_dropped += dropped;
   return dropped;
 }
 
-const ServerStats& Server::stats() const { return impl_->core.stats; }
+const ServerStats& Server::stats() const { return impl_->stats(); }
 const tls::Stats& Server::tls_stats() const { return impl_->handshakes.stats(); }
 
 }  // namespace fairlead::net

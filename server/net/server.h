@@ -8,8 +8,8 @@
 // Bounds: see ServerOptions; each has a test in server_test.cc. A connection that breaks a limit is
 // answered with the protocol's own error where there is one, and closed.
 //
-// Threads: one Server belongs to one loop; several may serve the same router's methods from several
-// loops later.
+// Threads: a Server and everything in its routers run on one loop. With ServerOptions::io_threads, only MayBeLong,
+// BodySource and trace_header are also called on other threads.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +21,7 @@
 
 #include "base/status.h"
 #include "server/io/io.h"
+#include "server/io/thread.h"
 #include "server/net/router.h"
 #include "server/tls/handshakes.h"
 
@@ -71,6 +72,8 @@ struct ServerOptions {
   size_t connections_max = 65536;
   size_t tls_fresh_max = tls::kTlsFreshMax;  // see tls/handshakes.h
   size_t tls_begun_max = tls::kTlsBegunMax;
+  // HTTP/2 connections are spread over these threads, and raw protocols use the first. They must outlive the server.
+  std::vector<io::Thread*> io_threads;
 };
 
 struct ServerStats {
@@ -92,6 +95,7 @@ struct ServerStats {
   uint64_t connections_shed = 0;  // closed because the memory was exhausted
   uint64_t goaways_too_many_pings = 0;
   uint64_t goaways_calm = 0;  // resets or control frames too fast
+  uint64_t reads_throttled = 0;  // An I/O thread paused a connection because the event loop was behind.
 };
 
 // The owner's knowledge of the process's memory.

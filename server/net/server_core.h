@@ -17,6 +17,8 @@ namespace fairlead::net {
 
 class Connection;
 class GrpcCall;
+class Reactor;
+struct Link;
 
 // Pooled call objects. Outlives its server while somebody still holds a CallRef.
 class CallPool {
@@ -55,6 +57,7 @@ struct Core {
   std::function<void(Connection&)> on_dead;
   std::function<void()> check_memory;  // may close any connection, so no session may be running
   size_t unchecked_bytes = 0;          // growth of the buffers since then
+  std::vector<std::shared_ptr<Reactor>> reactors;  // empty in a reactor's own Core
   bool draining = false;
   io::Nanos last_flush = -1;
   io::RateLimit tls_on_plain_log;
@@ -87,6 +90,13 @@ constexpr size_t kTurnWriteBytesMax = 1024 * 1024;  // of one connection, so tha
 constexpr size_t kReadBufferBytes = 256 * 1024;     // one for all sessions of a thread
 constexpr io::Nanos kSweepInterval = io::kSecond;
 constexpr io::Nanos kLingerTimeout = 2 * io::kSecond;  // for the client to read our last words
+
+// Whether a request has to wait, because `queued` bytes of responses on its connection are unsent.
+template <typename IsLong>
+bool is_over_queue(const ServerOptions& options, size_t queued, IsLong may_be_long) {
+  const size_t most = options.connection_queue_bytes_max;
+  return queued >= most && (queued >= 2 * most || may_be_long());
+}
 
 std::span<char> thread_read_buffer();
 

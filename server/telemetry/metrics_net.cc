@@ -1,5 +1,6 @@
 // /metrics, the half that looks outward: other members, clients and their calls, the process.
 #include "base/text.h"
+#include "server/io/real/thread.h"
 #include "server/net/server.h"
 #include "server/node/node.h"
 #include "server/telemetry/metrics_page.h"
@@ -100,6 +101,35 @@ void add_clients(Page& page, const net::ServerStats& s) {
   page.gauge("fairlead_send_queue_bytes", "Response bytes not yet written to a socket.", number(s.queued_bytes));
 }
 
+void add_io_threads(Page& page, const net::Server& server) {
+  const std::vector<io::Thread*>& threads = server.options().io_threads;
+  page.gauge("fairlead_io_threads", "Number of I/O threads.", number(threads.size()));
+  page.counter("fairlead_io_throttled_total",
+               "Times that an I/O thread paused a client connection because the event loop was behind.",
+               number(server.stats().reads_throttled));
+  const auto add_cpu = [&](const std::string& thread, double seconds) {
+    page.counter("fairlead_thread_cpu_seconds_total", "CPU time used by the event loop and by each I/O thread.",
+                 seconds, {{"thread", thread}});
+  };
+  add_cpu("event_loop", io::this_thread_cpu_seconds());
+  for (size_t i = 0; i < threads.size(); ++i) add_cpu("io_" + std::to_string(i), threads[i]->cpu_seconds());
+  std::map<std::string, io::Mailbox::Stats> sums = {{"event_loop", {}}, {"io_thread", {}}};
+  const auto add = [](io::Mailbox::Stats& sum, const io::Mailbox::Stats& one) {
+    sum.queued_tasks += one.queued_tasks;
+    sum.wakeups += one.wakeups;
+  };
+  for (io::Thread* thread : threads) {
+    add(sums["event_loop"], thread->to_event_loop().stats());
+    add(sums["io_thread"], thread->to_thread().stats());
+  }
+  for (const auto& [to, sum] : sums)
+    page.gauge("fairlead_io_queue_length", "Messages waiting between the event loop and the I/O threads.",
+               number(sum.queued_tasks), {{"to", to}});
+  for (const auto& [to, sum] : sums)
+    page.counter("fairlead_io_wakeups_total", "Wake-ups between the event loop and the I/O threads.",
+                 number(sum.wakeups), {{"to", to}});
+}
+
 }  // namespace
 
 void add_network_metrics(Page& page, const node::Node& node, const net::Server* server) {
@@ -107,7 +137,9 @@ void add_network_metrics(Page& page, const node::Node& node, const net::Server* 
   add_snapshots(page, "send", "To", node.stats().snapshots_to);
   add_snapshots(page, "receive", "From", node.stats().snapshots_from);
   add_saved_snapshots(page, node.stats().snapshots_from);
-  if (server) add_clients(page, server->stats());
+  if (!server) return;
+  add_clients(page, server->stats());
+  add_io_threads(page, *server);
 }
 
 void add_call_metrics(Page& page, const net::Router& router, bool handling) {

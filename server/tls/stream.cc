@@ -63,7 +63,7 @@ struct Stream::Job {
 
 Stream::Stream(io::Loop& loop, std::unique_ptr<io::Stream> inner, std::shared_ptr<Context> context,
                std::shared_ptr<Gate> gate, bool server, std::string host, Done done)
-    : loop_(loop),
+    : loop_(&loop),
       inner_(std::move(inner)),
       gate_(std::move(gate)),
       server_(server),
@@ -98,7 +98,7 @@ std::unique_ptr<Stream> Stream::server(io::Loop& loop, std::unique_ptr<io::Strea
 
 Stream::~Stream() {
   job_->cancelled = true;
-  if (timer_) loop_.cancel_timer(timer_);
+  if (timer_) loop_->cancel_timer(timer_);
 }
 
 // --- handshake
@@ -132,7 +132,7 @@ void Stream::read_handshake() {
 void Stream::submit_step() {
   if (step_running_) return;
   step_running_ = true;
-  job_->now = loop_.now();
+  job_->now = loop_->now();
   job_->in = std::exchange(input_, std::string());
   gate_->run(
       steps_++ > 0, [job = job_] { job->run(); }, lifetime_.guard([this] { step_done(); }));
@@ -153,7 +153,7 @@ void Stream::opened() {
   peer_ = std::move(job_->peer);
   names_own_address_ = job_->names_address;
   job_->context.reset();
-  if (timer_) loop_.cancel_timer(std::exchange(timer_, 0));
+  if (timer_) loop_->cancel_timer(std::exchange(timer_, 0));
   update_reading();
   if (holds_input()) wake();
   if (done_) return std::exchange(done_, nullptr)(HandshakeResult::kOk);
@@ -171,7 +171,7 @@ void Stream::fail(Status why) {
   if (job_->engine) peer_ = job_->engine && !step_running_ ? job_->engine->peer() : Peer();
   state_ = State::kDead;
   error_ = std::move(why);
-  if (timer_) loop_.cancel_timer(std::exchange(timer_, 0));
+  if (timer_) loop_->cancel_timer(std::exchange(timer_, 0));
   update_reading();
   if (done_) return std::exchange(done_, nullptr)(HandshakeResult::kFailed);
   wake();
@@ -293,6 +293,21 @@ void Stream::discard() {
 
 // --- readiness
 
+bool Stream::detach() {
+  if ((state_ != State::kOpen && state_ != State::kPlain) || !io::detach(*inner_)) return false;
+  set_handler(nullptr);
+  lifetime_.cancel_callbacks();
+  wake_posted_ = false;
+  gate_.reset();
+  return true;
+}
+
+void Stream::attach(io::Loop& loop) {
+  loop_ = &loop;
+  io::attach(*inner_, loop);
+  inner_->set_handler(this);
+}
+
 void Stream::set_handler(io::StreamHandler* handler) {
   handler_ = handler;
   update_reading();
@@ -323,7 +338,7 @@ void Stream::update_reading() {
 // The inner stream has nothing to tell, and yet there is something to be read.
 void Stream::wake() {
   if (std::exchange(wake_posted_, true)) return;
-  loop_.post(lifetime_.guard([this] {
+  loop_->post(lifetime_.guard([this] {
     wake_posted_ = false;
     if (handler_ && !paused_) handler_->on_readable();
   }));

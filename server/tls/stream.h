@@ -18,6 +18,7 @@
 
 #include "base/lifetime.h"
 #include "server/io/io.h"
+#include "server/io/thread.h"
 #include "server/tls/context.h"
 #include "server/tls/engine.h"
 #include "server/tls/gate.h"
@@ -30,7 +31,7 @@ constexpr size_t kTlsWriteBytesMax = 256 * 1024;
 
 enum class HandshakeResult { kOk, kPlain, kFailed, kWaiting };  // kWaiting: for the client, in the middle of it
 
-class Stream final : public io::Stream, private io::StreamHandler {
+class Stream final : public io::Stream, public io::Movable, private io::StreamHandler {
  public:
   using Done = std::function<void(HandshakeResult)>;  // the last call may destroy the stream
 
@@ -51,6 +52,8 @@ class Stream final : public io::Stream, private io::StreamHandler {
   void pause_reading(bool paused) override;
   std::string peer_address() const override { return inner_->peer_address(); }
   std::string local_address() const override { return inner_->local_address(); }
+  bool detach() override;
+  void attach(io::Loop& loop) override;
 
   const Peer& peer() const { return peer_; }  // after the handshake
   bool encrypted() const { return state_ != State::kPlain; }
@@ -85,7 +88,7 @@ class Stream final : public io::Stream, private io::StreamHandler {
   bool holds_input() const;
   io::IoResult read_plain(std::span<char> into);
 
-  io::Loop& loop_;
+  io::Loop* loop_;
   std::unique_ptr<io::Stream> inner_;
   std::shared_ptr<Gate> gate_;
   const bool server_;

@@ -11,7 +11,7 @@
 # asan: every unit test of the tree but these. The operator's whole matrix is one thread of plain code, an hour there.
 sanitize_asan_without='operator_crash_matrix_test'
 # tsan: what has threads, or hands work to a worker.
-sanitize_tsan_tests=(io_real_test storage_real_disk_test net_test node_test api_test import_test discovery_test
+sanitize_tsan_tests=(io_real_test storage_real_disk_test net_test net_threads_test node_test api_test import_test discovery_test
   kube_test kube_http_test controller_test)
 sanitize_seeds=40
 
@@ -43,7 +43,7 @@ sanitize_tests() {
   for test in "$@"; do sanitized "$name" "$test" env -C "$root" timeout 1200 "$root/build/$name/tests/$test"; done
 }
 
-# Three real members: a load of puts and watches, and a leader that is killed under it.
+# sanitize_load NAME IO_THREADS. Three real members: a load of puts and watches, and a leader that is killed under it.
 sanitize_load() {
   local i bench=$bin_dir/fairlead-bench endpoints
   work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-sanitize.XXXXXX")
@@ -55,7 +55,7 @@ sanitize_load() {
     cluster+=${cluster:+,}m$i=http://127.0.0.1:${peer_ports[i]}
   done
   # Races are looked for, not elections: a slow program on a busy machine must not lose its leader.
-  local flags=(--fairlead-checkpoint-tail 1MiB --heartbeat-interval 500 --election-timeout 5000)
+  local flags=(--fairlead-checkpoint-tail 1MiB --heartbeat-interval 500 --election-timeout 5000 --fairlead-io-threads "$2")
   for i in 0 1 2; do
     start_server "m$i" "$server" "m$i" "${client_ports[i]}" "${peer_ports[i]}" "$cluster" "${flags[@]}"
   done
@@ -108,10 +108,12 @@ test_sanitize() {
     sanitized asan "$sanitize_seeds seeds" "$root/build/asan/bin/fairlead-sim" --seeds "$sanitize_seeds" --jobs "$jobs"
   else
     compile "$root/build/tsan" "${sanitize_tsan_tests[@]}" fairlead
-    build_programs fairlead-bench
+    build_programs fairlead-bench fairleadctl
     say "Unit tests under tsan"
     sanitize_tests tsan "${sanitize_tsan_tests[@]}"
     say "Three members under tsan"
-    sanitized tsan "three members under load" sanitize_load tsan
+    sanitized tsan "three members under load" sanitize_load tsan 0
+    sanitized tsan "three members with IO threads under load" sanitize_load tsan 2
+    FAIRLEAD_SERVER=$root/build/tsan/bin/fairlead sanitized tsan "IO threads with TLS" run_pytest e2e/cluster/io_threads_test.py
   fi
 }

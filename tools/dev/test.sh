@@ -174,7 +174,7 @@ test_upgrade() {
 }
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
-cluster_jobs() { pytest_job cluster e2e/cluster/cluster_test.py e2e/cluster/compression_test.py "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,io_threads}_test.py "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
 local_jobs() { pytest_job local e2e/local "$@"; }
 long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
@@ -259,6 +259,7 @@ verb_test() {
       ;;
     backup | cluster | dev | long-running | memory | released)
       [ "$1" = dev ] || build_programs fairlead fairleadctl
+      [ "$1" != cluster ] || build_programs fairlead-bench
       "${1//-/_}_jobs" "${@:2}"
       run_jobs 1
       ;;

@@ -85,7 +85,7 @@ RealLoop::RealLoop() : epoll_(epoll_create1(EPOLL_CLOEXEC)), owner_(std::this_th
   waker_ = std::make_unique<Waker>(this);
 }
 
-RealLoop::~RealLoop() {
+void RealLoop::discard_closures() {
   // Closures that never ran may own streams and clients, which take their leave of the loop as they go: while it is
   // still whole.
   while (!timers_.empty() || !local_posts_.empty() || !posts_.empty()) {
@@ -93,6 +93,10 @@ RealLoop::~RealLoop() {
     auto own = std::exchange(local_posts_, {});
     auto others = std::exchange(posts_, {});
   }
+}
+
+RealLoop::~RealLoop() {
+  discard_closures();
   signals_.reset();
   waker_.reset();
   close(epoll_);
@@ -166,6 +170,8 @@ void RealLoop::run_turn(Nanos sleep_max) {
   run_timers();
   run_posted();
   run_hooks();
+  for (size_t i = 0; i < after_turn_.size(); ++i) std::exchange(after_turn_[i], nullptr)();  // may add more
+  after_turn_.clear();
   Nanos length = now_precise() - now_;
   ++stats_.turns;
   stats_.busy += length;
@@ -173,7 +179,7 @@ void RealLoop::run_turn(Nanos sleep_max) {
 }
 
 int RealLoop::sleep_ms(Nanos sleep_max) const {
-  if (!local_posts_.empty() || stop_.load(std::memory_order_acquire)) return 0;
+  if (!local_posts_.empty() || !after_turn_.empty() || stop_.load(std::memory_order_acquire)) return 0;
   Nanos sleep = std::max<Nanos>(0, sleep_max);  // a caller's end may be over by now; below zero is for ever
   if (!timers_.empty()) {
     sleep = std::min(sleep, std::max<Nanos>(0, timers_.begin()->first.first - now_precise()));

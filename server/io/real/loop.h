@@ -44,11 +44,14 @@ class RealLoop final : public Loop {
   void post(std::function<void()> closure) override;
   uint64_t add_turn_hook(std::function<void()> hook) override;
   void remove_turn_hook(uint64_t handle) override;
+  // Runs the closure once, after the hooks of this turn. Between turns, that is the next one, which does not sleep.
+  void after_turn(std::function<void()> closure) { after_turn_.push_back(std::move(closure)); }
 
   void run();   // turns until stop(); the turn in which stop() is seen is finished first
   void stop();  // from any thread; a stop before run() makes run() return at once
   // One turn; sleeps at most `sleep_max` for something to do (0 = not at all). For tests and for draining.
   void run_turn(Nanos sleep_max);
+  void discard_closures();  // destroys pending timers and posts; no other thread may post any more
 
   // Runs `callback` on the loop whenever the signal arrives. Blocks the signal for the calling thread, so call it
   // before any other thread is started: they inherit the mask.
@@ -107,6 +110,7 @@ class RealLoop final : public Loop {
   std::unique_ptr<Signals> signals_;
 
   std::deque<Hook> hooks_;  // a deque: a hook that adds one must not move the one that runs
+  std::vector<std::function<void()>> after_turn_;
   uint64_t next_hook_ = 1;
   bool in_hooks_ = false;
   TurnStats stats_;

@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "server/io/real/address.h"
 #include "server/io/real/dial.h"
+#include "server/io/thread.h"
 
 namespace fairlead::io {
 namespace {
@@ -26,7 +27,7 @@ namespace {
 // --- stream --------------------------------------------------------------------------------------------------------
 
 // States: connecting (the name is looked up, addresses are tried), open, dead (an error is kept for read()).
-class RealStream final : public Stream, private RealLoop::Pollable {
+class RealStream final : public Stream, public Movable, private RealLoop::Pollable {
  public:
   RealStream(RealLoop* loop, int fd, std::string peer) : loop_(loop), fd_(fd), peer_(std::move(peer)) {
     state_ = State::kOpen;
@@ -61,6 +62,11 @@ class RealStream final : public Stream, private RealLoop::Pollable {
   }
   std::string peer_address() const override { return peer_; }
   std::string local_address() const override { return fd_ >= 0 ? local_address_of(fd_) : "unknown"; }
+  bool detach() override {
+    if (state_ == State::kOpen) set_handler(nullptr);
+    return state_ == State::kOpen;
+  }
+  void attach(Loop& loop) override { loop_ = &dynamic_cast<RealLoop&>(loop); }
 
   void find_name(const std::shared_ptr<NameResolver>& names, const HostPort& host_port);
   void start_connecting(std::vector<SocketAddress> addresses) {

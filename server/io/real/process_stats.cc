@@ -1,6 +1,7 @@
 #include "server/io/real/process_stats.h"
 
 #include <dirent.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include <fstream>
 #include <iterator>
 #include <sstream>
+#include <vector>
 
 namespace fairlead::io {
 
@@ -79,33 +81,66 @@ uint64_t read_number(const char* path) {
   return value;
 }
 
-}  // namespace
-
-uint64_t memory_max_bytes(const std::string& own_groups, const std::string& mounted_at, uint64_t machine) {
-  uint64_t smallest = machine;
+// The directories of the process's control groups for one controller, and those above them.
+std::vector<std::string> group_directories(const std::string& own_groups, const std::string& mounted_at,
+                                           const std::string& controller) {
+  std::vector<std::string> directories;
   std::istringstream lines(own_groups);
   for (std::string line; std::getline(lines, line);) {  // "NUMBER:CONTROLLERS:PATH"
     size_t first = line.find(':'), second = line.find(':', first + 1);
     if (second == std::string::npos) continue;
     std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",", path = line.substr(second + 1);
     bool version2 = controllers == ",,";
-    if (!version2 && controllers.find(",memory,") == std::string::npos) continue;
-    std::string top = mounted_at + (version2 ? "" : "/memory");
-    const char* file = version2 ? "/memory.max" : "/memory.limit_in_bytes";
+    if (!version2 && controllers.find("," + controller + ",") == std::string::npos) continue;
+    std::string top = mounted_at + (version2 ? "" : "/" + controller);
     while (true) {
       while (path.ends_with('/')) path.pop_back();
-      if (uint64_t limit = read_number((top + path + file).c_str()); limit > 0) smallest = std::min(smallest, limit);
+      directories.push_back(top + path);
       if (path.empty()) break;
       path.resize(path.rfind('/') == std::string::npos ? 0 : path.rfind('/'));
     }
+  }
+  return directories;
+}
+
+std::string read_own_groups() {
+  std::ifstream file("/proc/self/cgroup");
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+}  // namespace
+
+double cpus_max(const std::string& own_groups, const std::string& mounted_at, double affinity) {
+  double smallest = affinity;
+  for (const std::string& directory : group_directories(own_groups, mounted_at, "cpu")) {
+    double quota = 0, period = 0;  // Without a limit the quota is "max" in version 2, and -1 in version 1.
+    if (!(std::ifstream(directory + "/cpu.max") >> quota >> period)) {
+      std::ifstream(directory + "/cpu.cfs_quota_us") >> quota;
+      std::ifstream(directory + "/cpu.cfs_period_us") >> period;
+    }
+    if (quota > 0 && period > 0) smallest = std::min(smallest, quota / period);
+  }
+  return smallest;
+}
+
+double cpus_max() {
+  cpu_set_t set;
+  const long affinity = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
+  return cpus_max(read_own_groups(), "/sys/fs/cgroup", static_cast<double>(affinity));
+}
+
+uint64_t memory_max_bytes(const std::string& own_groups, const std::string& mounted_at, uint64_t machine) {
+  uint64_t smallest = machine;
+  for (const std::string& directory : group_directories(own_groups, mounted_at, "memory")) {
+    for (const char* file : {"/memory.max", "/memory.limit_in_bytes"})
+      if (uint64_t limit = read_number((directory + file).c_str()); limit > 0) smallest = std::min(smallest, limit);
   }
   return smallest;
 }
 
 uint64_t memory_max_bytes() {
   auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  std::ifstream own_groups("/proc/self/cgroup");
-  return memory_max_bytes(std::string(std::istreambuf_iterator<char>(own_groups), {}), "/sys/fs/cgroup",
+  return memory_max_bytes(read_own_groups(), "/sys/fs/cgroup",
                           static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * page_bytes);
 }
 

@@ -27,5 +27,8 @@ uint64_t anonymous_memory_bytes();
 uint64_t memory_max_bytes();
 // The same for what /proc/self/cgroup says and groups that are mounted there.
 uint64_t memory_max_bytes(const std::string& own_groups, const std::string& mounted_at, uint64_t machine);
+// How many CPUs the process may use: the smallest of its affinity mask and the CPU quotas of its control groups.
+double cpus_max();
+double cpus_max(const std::string& own_groups, const std::string& mounted_at, double affinity);
 
 }  // namespace fairlead::io

@@ -52,5 +52,24 @@ TEST_F(MemoryMax, WithoutControlGroupsIsTheMachine) {
   EXPECT_GT(memory_max_bytes(), 0u);
 }
 
+using CpusMax = MemoryMax;
+
+TEST_F(CpusMax, IsTheSmallestOfTheQuotasAndTheAffinity) {
+  limit("/pod/container", "cpu.max", "max 100000");
+  EXPECT_EQ(cpus_max("0::/pod/container\n", top, 64), 64);
+  limit("/pod", "cpu.max", "250000 100000");
+  EXPECT_EQ(cpus_max("0::/pod/container\n", top, 64), 2.5);
+  EXPECT_EQ(cpus_max("0::/pod/container\n", top, 2), 2);
+  EXPECT_GT(cpus_max(), 0);
+}
+
+TEST_F(CpusMax, OfVersionOne) {
+  for (const char* group : {"/cpu", "/cpu/x"}) limit(group, "cpu.cfs_period_us", "50000");
+  limit("/cpu", "cpu.cfs_quota_us", "-1");
+  limit("/cpu/x", "cpu.cfs_quota_us", "200000");
+  EXPECT_EQ(cpus_max("12:cpu,cpuacct:/x\n", top, 64), 4);
+  EXPECT_EQ(cpus_max("12:cpu,cpuacct:/\n3:cpuset:/x\n", top, 64), 64);
+}
+
 }  // namespace
 }  // namespace fairlead::io

@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "server/io/real/thread.h"
 
 namespace fairlead::io {
 
@@ -37,7 +38,13 @@ RealWorld::~RealWorld() {
   lookups_.reset();
   workers_.reset();
   disk_.reset();
+  loop_->discard_closures();  // They may own streams that an I/O thread serves.
+  io_threads_.clear();
   loop_.reset();
+}
+
+Thread& RealWorld::start_io_thread() {
+  return *io_threads_.emplace_back(start_thread(*loop_, "fairlead-io-" + std::to_string(io_threads_.size())));
 }
 
 World RealWorld::world() { return {loop_.get(), net_.get(), disk_.get(), &random_, workers_.get(), logger_.get()}; }

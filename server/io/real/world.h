@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "server/io/io.h"
 #include "server/io/real/disk.h"
@@ -10,6 +11,7 @@
 #include "server/io/real/loop.h"
 #include "server/io/real/net.h"
 #include "server/io/real/workers.h"
+#include "server/io/thread.h"
 
 namespace fairlead::io {
 
@@ -39,6 +41,7 @@ class RealWorld {
   RealLogger& logger() { return *logger_; }
   RealNet& net() { return *net_; }
   Workers& lookups() { return *lookups_; }  // for what asks name servers
+  Thread& start_io_thread();                // runs until the world is destroyed
 
  private:
   RealWorld() = default;
@@ -48,6 +51,7 @@ class RealWorld {
   std::unique_ptr<LookupWorkers> lookups_;
   std::unique_ptr<RealDisk> disk_;
   std::unique_ptr<RealNet> net_;
+  std::vector<std::unique_ptr<Thread>> io_threads_;
   RealRandom random_;
 };
 

@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "base/build_info.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "server/api/api.h"
 #include "server/bootstrap/bootstrap.h"
@@ -14,6 +15,8 @@
 #include "server/config/options.h"
 #include "server/failpoints/failpoints.h"
 #include "server/import/takeover.h"
+#include "server/io/real/process_stats.h"
+#include "server/io/real/thread.h"
 #include "server/io/real/watchdog.h"
 #include "server/io/real/world.h"
 #include "server/member/member.h"
@@ -150,6 +153,7 @@ class ServerProcess {
     settings_.node = std::move(config);
     complete_settings(options_, settings_);
     add_debug(settings_.api.debug);
+    start_io_threads();
     member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
     RETURN_IF_ERROR(member_->start(callbacks()));
     member_->api().set_tls(
@@ -159,6 +163,17 @@ class ServerProcess {
     cache_large_blocks(member_->node().config().checkpoint_tail_bytes);  // Each checkpoint frees about this much.
     trim_later();
     return {};
+  }
+
+  void start_io_threads() {
+    const double cpus = io::cpus_max();
+    const int count = fairlead::parse_integer<int>(options_.fairlead_io_threads).value_or(io::io_threads_for(cpus));
+    for (int i = 0; i < count; ++i) {
+      io::Thread& thread = world_->start_io_thread();
+      thread.run_and_wait(cache_allocations_on_this_thread);
+      settings_.client_server.io_threads.push_back(&thread);
+    }
+    if (count > 0) w_.log->info("started I/O threads", {{"threads", count}, {"cpus", cpus}});
   }
 
   server_member::Callbacks callbacks() {
