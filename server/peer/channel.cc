@@ -8,15 +8,15 @@
 
 namespace fairlead::peer {
 namespace {
-constexpr size_t kReadChunkBytes = 32 << 10;
+constexpr size_t kReadChunkBytes = 64 << 10;
 constexpr size_t kWritePartsMax = 256;
-constexpr size_t kInputKeptBytes = 4 << 20;
 }  // namespace
 
 Channel::Channel(io::Loop& loop, std::unique_ptr<io::Stream> stream, bool dialed, std::string first,
                  ChannelHandler* handler)
     : loop_(loop),
       stream_(std::move(stream)),
+      shared_writer_(dynamic_cast<io::SharedWriter*>(stream_.get())),
       handler_(handler),
       dialed_(dialed),
       magic_seen_(dialed),
@@ -89,13 +89,7 @@ bool Channel::send_parts(uint8_t type, std::string_view head, std::span<const By
 
 void Channel::flush() {
   while (!closed_ && !out_.empty()) {
-    std::vector<std::string_view> parts;
-    parts.reserve(std::min(out_.size(), kWritePartsMax));
-    for (const Bytes& b : out_) {
-      parts.push_back(parts.empty() ? b.view().substr(out_offset_) : b.view());
-      if (parts.size() == kWritePartsMax) break;
-    }
-    io::IoResult r = stream_->writev(parts);
+    io::IoResult r = write_some();
     if (!r.error.is_ok()) {
       // Reported from on_readable, which comes for a dead stream: no callback from inside send or flush.
       return;
@@ -104,18 +98,25 @@ void Channel::flush() {
     queued_bytes_ -= r.bytes;
     size_t left = r.bytes;
     while (left > 0) {
-      size_t rest = out_.front().size() - out_offset_;
+      size_t rest = out_.front().size();
       if (left < rest) {
-        out_offset_ += left;
+        out_.front() = out_.front().slice(left, rest - left);
         break;
       }
       left -= rest;
-      out_offset_ = 0;
       out_.pop_front();
     }
     if (r.would_block) return;
   }
   if (close_when_flushed_ && !closed_) stream_->shutdown_write();
+}
+
+io::IoResult Channel::write_some() {
+  const auto end = out_.begin() + static_cast<ptrdiff_t>(std::min(out_.size(), kWritePartsMax));
+  if (shared_writer_) return shared_writer_->write_shared(std::vector<Bytes>(out_.begin(), end));
+  std::vector<std::string_view> parts(static_cast<size_t>(end - out_.begin()));
+  std::transform(out_.begin(), end, parts.begin(), [](const Bytes& part) { return part.view(); });
+  return stream_->writev(parts);
 }
 
 void Channel::close(const Status& why) {
@@ -134,32 +135,24 @@ void Channel::abandon() {
 }
 
 void Channel::on_readable() {
-  size_t total = 0;
-  Status end;
-  bool ended = false;
-  while (total < kReadBytesPerTurnMax) {
-    size_t room = make_room();
-    io::IoResult r = stream_->read({in_.data() + in_end_, room});
-    in_end_ += r.bytes;
+  for (size_t total = 0; total < kReadBytesPerTurnMax && !closed_;) {
+    const std::span<char> room = make_room();
+    const io::IoResult r = stream_->read(room);
+    (large_body_ ? large_body_end_ : in_end_) += r.bytes;
     total += r.bytes;
     received_bytes_ += r.bytes;
-    if (!r.error.is_ok()) {
-      end = r.error;
-      ended = true;
-    } else if (r.eof) {
-      end = unavailable("connection closed by the peer");
-      ended = true;
-    }
-    if (ended || r.would_block || r.bytes < room) break;
+    if (r.bytes > 0) heard_at_ = loop_.now();
+    parse();
+    if (!r.error.is_ok()) return close(r.error);
+    if (r.eof) return close(unavailable("connection closed by the peer"));
+    if (r.would_block || r.bytes < std::min(room.size(), kReadChunkBytes)) return;
   }
-  if (total > 0) heard_at_ = loop_.now();
-  parse();
-  if (ended && !closed_) close(end);
 }
 
 // Room behind in_end_ for one read. The buffer is kept between turns: filling a new one with zeros costs more than
 // reading.
-size_t Channel::make_room() {
+std::span<char> Channel::make_room() {
+  if (large_body_) return {large_body_->data() + large_body_end_, large_body_->capacity() - large_body_end_};
   if (in_offset_ > 0 && in_.size() - in_end_ < kReadChunkBytes) {
     std::memmove(in_.data(), in_.data() + in_offset_, in_end_ - in_offset_);
     in_end_ -= in_offset_;
@@ -167,7 +160,7 @@ size_t Channel::make_room() {
   }
   if (in_.size() - in_end_ < kReadChunkBytes)
     in_.resize(std::max(in_end_ + kReadChunkBytes, in_.size() + in_.size() / 2));
-  return in_.size() - in_end_;
+  return {in_.data() + in_end_, in_.size() - in_end_};
 }
 
 void Channel::parse() {
@@ -182,12 +175,10 @@ void Channel::parse() {
   }
   if (closed_ || in_offset_ < in_end_) return;
   in_offset_ = in_end_ = 0;
-  if (in_.size() <= kInputKeptBytes) return;
-  in_.clear();
-  in_.shrink_to_fit();
 }
 
 bool Channel::parse_frame() {
+  if (large_body_ && large_body_end_ < large_body_->capacity()) return false;
   std::string_view rest = std::string_view(in_).substr(in_offset_, in_end_ - in_offset_);
   if (rest.size() < kPrefixBytes) return false;
   auto head_size = load_fixed<uint32_t>(rest.data());
@@ -199,11 +190,19 @@ bool Channel::parse_frame() {
   std::string_view head = rest.substr(kPrefixBytes, head_size);
   if (crc32c_extend(crc32c(rest.substr(0, 16)), head) != load_fixed<uint32_t>(rest.data() + 16))
     return close(data_loss("checksum mismatch in a frame header from a peer")), false;
-  if (rest.size() < kPrefixBytes + head_size + body_size) return false;
-  Bytes body = Bytes::copy(rest.substr(kPrefixBytes + head_size, body_size));
+  const std::string_view buffered = rest.substr(kPrefixBytes + head_size, body_size);
+  if (!large_body_ && buffered.size() < body_size) {
+    if (body_size < kReadChunkBytes) return false;
+    large_body_ = std::make_unique<BytesBuilder>(body_size);
+    large_body_end_ = buffered.copy(large_body_->data(), buffered.size());
+    in_end_ -= buffered.size();
+    return false;
+  }
+  const Bytes body = large_body_ ? std::move(*large_body_).finish(body_size) : Bytes::copy(buffered);
+  large_body_.reset();
   if (!body.empty() && crc32c(body.view()) != load_fixed<uint32_t>(rest.data() + 8))
     return close(data_loss("checksum mismatch in a frame body from a peer")), false;
-  in_offset_ += kPrefixBytes + head_size + body_size;
+  in_offset_ += kPrefixBytes + head_size + buffered.size();
   dispatch(static_cast<uint8_t>(type), head, body);
   return true;
 }

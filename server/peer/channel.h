@@ -18,6 +18,7 @@
 
 #include "base/bytes.h"
 #include "server/io/io.h"
+#include "server/io/thread.h"
 #include "server/peer/hello.h"
 
 namespace fairlead::peer {
@@ -88,7 +89,8 @@ class Channel final : public io::StreamHandler {
   void on_readable() override;
   void on_writable() override { flush(); }
   void send_hello();
-  size_t make_room();
+  io::IoResult write_some();
+  std::span<char> make_room();
   void parse();
   bool parse_frame();
   void dispatch(uint8_t type, std::string_view head, const Bytes& body);
@@ -98,6 +100,7 @@ class Channel final : public io::StreamHandler {
 
   io::Loop& loop_;
   std::unique_ptr<io::Stream> stream_;
+  io::SharedWriter* shared_writer_;  // stream_, if it is one
   ChannelHandler* handler_;
   const bool dialed_;
   bool magic_seen_;
@@ -113,9 +116,10 @@ class Channel final : public io::StreamHandler {
   std::string in_;  // a buffer: [in_offset_, in_end_) is unparsed input
   size_t in_offset_ = 0;
   size_t in_end_ = 0;
+  std::unique_ptr<BytesBuilder> large_body_;  // is read in place; its head is the unparsed input
+  size_t large_body_end_ = 0;
   io::Nanos heard_at_;
   std::deque<Bytes> out_;
-  size_t out_offset_ = 0;  // sent of out_.front()
   size_t queued_bytes_ = 0;
   uint64_t sent_bytes_ = 0;
   uint64_t received_bytes_ = 0;
