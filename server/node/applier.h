@@ -13,7 +13,7 @@ namespace fairlead::node {
 
 constexpr io::Nanos kApplyTimePerIteration = 5 * io::kMillisecond;
 constexpr size_t kApplyKeysPerIteration = 2000;  // an entry that deletes more keys takes several iterations
-constexpr size_t kCompactKeysPerIteration = 2000;
+constexpr size_t kCompactKeysPerIteration = 500;
 
 class Applier {
  public:

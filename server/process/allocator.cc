@@ -10,6 +10,8 @@
 #include <new>
 #include <utility>
 
+#include "server/io/memory.h"
+
 namespace fairlead::server {
 namespace {
 
@@ -32,7 +34,7 @@ constexpr size_t kLargeClasses = 5 * 16 + 1;
 struct LargeCache {
   std::mutex mutex;
   std::array<Block*, kLargeClasses> lists{};
-  size_t bytes = 0, bytes_max = 0;
+  size_t bytes_max = 0;
 };
 constinit LargeCache large;
 
@@ -60,7 +62,7 @@ constexpr size_t large_class_within(size_t bytes) {
   if (size_class < kLargeClasses) {
     std::lock_guard lock(large.mutex);
     if (Block*& first = large.lists[size_class]) {
-      large.bytes -= large_class_bytes(size_class);
+      io::allocator_cached_bytes -= large_class_bytes(size_class);
       return std::exchange(first, first->next);
     }
   }
@@ -74,8 +76,8 @@ constexpr size_t large_class_within(size_t bytes) {
 [[gnu::noinline]] void release_large(void* memory) {
   if (const size_t size_class = large_class_within(malloc_usable_size(memory)); size_class < kLargeClasses) {
     std::lock_guard lock(large.mutex);
-    if (large.bytes + large_class_bytes(size_class) <= large.bytes_max) {
-      large.bytes += large_class_bytes(size_class);
+    if (io::allocator_cached_bytes + large_class_bytes(size_class) <= large.bytes_max) {
+      io::allocator_cached_bytes += large_class_bytes(size_class);
       large.lists[size_class] = new (memory) Block{large.lists[size_class]};
       return;
     }
@@ -141,15 +143,10 @@ void trim_allocator() {
   for (FreeList& list : free_lists) list.capacity_left += free_all(std::exchange(list.first, nullptr));
   std::unique_lock lock(large.mutex);
   const auto lists = std::exchange(large.lists, {});
-  large.bytes = 0;
+  io::allocator_cached_bytes = 0;
   lock.unlock();
   for (Block* first : lists) free_all(first);
   malloc_trim(0);
-}
-
-size_t cached_large_bytes() {
-  std::lock_guard lock(large.mutex);
-  return large.bytes;
 }
 
 size_t cached_blocks() {

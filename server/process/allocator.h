@@ -24,6 +24,5 @@ void cache_large_blocks(size_t bytes_max);
 // Returns free memory to the system, including the calling thread's small blocks and all large blocks.
 void trim_allocator();
 size_t cached_blocks();  // Counts the small blocks that the calling thread has cached.
-size_t cached_large_bytes();
 
 }  // namespace fairlead::server

@@ -7,6 +7,8 @@
 #include <thread>
 #include <vector>
 
+#include "server/io/memory.h"
+
 namespace fairlead::server {
 namespace {
 
@@ -61,12 +63,12 @@ TEST(Allocator, LargeBlocksAreReusedAcrossThreadsUpToTheLimit) {
   trim_allocator();
   cache_large_blocks(1 << 20);
   std::thread([] { churn(10, 256 << 10); }).join();
-  EXPECT_EQ(cached_large_bytes(), 1u << 20);
+  EXPECT_EQ(io::allocator_cached_bytes, 1u << 20);
   void* volatile block = ::operator new(255 << 10);
-  EXPECT_EQ(cached_large_bytes(), 768u << 10);
+  EXPECT_EQ(io::allocator_cached_bytes, 768u << 10);
   ::operator delete(block);
   trim_allocator();
-  EXPECT_EQ(cached_large_bytes(), 0u);
+  EXPECT_EQ(io::allocator_cached_bytes, 0u);
 }
 
 TEST(Allocator, ALargeBlockIsNeverTooSmall) {

@@ -61,7 +61,7 @@ class Cleaner {
 
   void start();
   void stop();  // nothing new begins; a swap that is under way ends (Store::busy())
-  // A forced round: all segments that have dead records now, whatever their share, or that are compressible. `done` when it is over.
+  // A forced round: all segments that have any dead records now or are compressible. `done` when it is over.
   void round(std::function<void()> done);
   const CleanerStats& stats() const { return stats_; }
 

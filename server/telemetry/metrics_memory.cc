@@ -1,3 +1,4 @@
+#include "server/io/memory.h"
 #include "server/net/server.h"
 #include "server/node/node.h"
 #include "server/telemetry/metrics_page.h"
@@ -23,6 +24,8 @@ void add_memory_metrics(Page& page, const node::Node& node, const net::Server* s
   for (const auto& [kind, bytes] : usage)
     page.gauge("fairlead_memory_usage_bytes", "Estimated memory in use, by kind.", static_cast<double>(bytes),
                {{"kind", kind}});
+  page.gauge("fairlead_allocator_cached_bytes", "Large freed blocks that are kept for reuse.",
+             static_cast<double>(io::allocator_cached_bytes));
   page.gauge("fairlead_data_memory_bytes",
              "Memory needed for the replicated data, plus the extra memory that deleting all of it would take.",
              static_cast<double>(data.total()));

@@ -15,6 +15,7 @@
 #include "server/config/options.h"
 #include "server/failpoints/failpoints.h"
 #include "server/import/takeover.h"
+#include "server/io/memory.h"
 #include "server/io/real/process_stats.h"
 #include "server/io/real/thread.h"
 #include "server/io/real/watchdog.h"
@@ -239,7 +240,7 @@ class ServerProcess {
       const uint64_t checkpoints = member_->node().stats().checkpoints;
       if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints)
         trim_due_ = true;
-      else if (std::exchange(trim_due_, false) || cached_large_bytes() > 0)
+      else if (std::exchange(trim_due_, false) || io::allocator_cached_bytes > 0)
         w_.workers->run(trim_allocator, [] {});
       trim_later();
     });
