@@ -133,7 +133,14 @@ void MessageQueue::push(std::span<const Bytes> parts, bool compressed) {
     first.header_bytes += static_cast<uint8_t>(parts[0].size());
     parts = parts.subspan(1);
   }
-  if (!parts.empty()) first.bytes = parts[0];
+  if (!parts.empty()) {
+    // Consecutive watch responses often carry the same event. Parts are released in order and small ones are copied
+    // out, so only the last needs a reference. That saves two atomic operations for each of the others.
+    Bytes* previous = parts_.size() > head_ + 1 ? &parts_[parts_.size() - 2].bytes : nullptr;
+    const bool repeated = previous && previous->data() == parts[0].data() && previous->size() == parts[0].size() &&
+                          parts[0].size() < kShareBytesMin;
+    first.bytes = repeated ? std::exchange(*previous, Bytes::literal(parts[0].view())) : Bytes(parts[0]);
+  }
   for (size_t i = 1; i < parts.size(); ++i) {
     if (parts[i].empty()) continue;
     Part& more = parts_.emplace_back();

@@ -211,6 +211,32 @@ TEST(MessageQueue, PartsAndSplits) {
   }
 }
 
+TEST(MessageQueue, ARepeatedPartOutlivesItsSender) {
+  for (const char size : {'\x40', '\x7f'}) {
+    MessageQueue queue;
+    OutQueue out;
+    std::string expected;
+    Bytes event = Bytes::copy(std::string(size - 1, 'e'));
+    for (const char head : {'1', '2', '3', '4'}) {
+      const Bytes parts[] = {Bytes::copy({&head, 1}), event};
+      queue.push(parts);
+      queue.move_to(out, 30);
+      expected += std::string(4, '\0') + size + head + event.to_string();
+    }
+    event = Bytes();
+    while (!queue.empty()) {
+      const Bytes overwrites_freed_memory = Bytes::copy(std::string(size - 1, 'x'));
+      queue.move_to(out, 1);
+    }
+    TestLoop loop;
+    auto [near, far] = make_pipe(loop, SIZE_MAX);
+    (void)out.flush(*near);
+    std::string got(expected.size() + 1, '\0');
+    got.resize(far->read(got).bytes);
+    EXPECT_EQ(got, expected);
+  }
+}
+
 TEST(Deadlines, FireInTimeAndNotWhenRemoved) {
   TestLoop loop;
   std::mt19937 random(17);
