@@ -45,6 +45,25 @@ TEST(NodeMemory, AnAbsentVoterStillLimitsTheData) {
   EXPECT_TRUE(cluster.put(0, "k", "v").is_ok());
 }
 
+TEST(NodeMemory, AStreamedListOfLargeValuesDoesNotEvictTheCache) {
+  TestCluster cluster(1, [](size_t, Config& c) { c.value_cache_bytes = 2 << 20; });
+  cluster.form();
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "a" + std::to_string(i), std::string(50'000, 'v')).is_ok());
+  ASSERT_TRUE(cluster.put(0, "recent", "v").is_ok());
+  cluster.run_for(10 * io::kSecond);  // for the checkpoint
+
+  struct Sink final : RangeSink {
+    bool on_chunk(const mvcc::RangeResult&) override { return true; }
+    void on_end(const Status&, const mvcc::RangeResult* last) override { count = last ? last->count : -1; }
+    int64_t count = 0;
+  } sink;
+  cluster.in_turn(0, [&](Node& node) { node.reads().open_range({}, {}, {"a", "b"}, &sink); });
+  ASSERT_TRUE(cluster.wait([&] { return sink.count == 200; }));
+  EXPECT_GT(cluster.node(0).stats().cold_reads, 100U);
+  const mvcc::Keyspace& keyspace = cluster.node(0).keyspace();
+  EXPECT_TRUE(keyspace.memory_record("recent", {keyspace.revision(), 0}));
+}
+
 TEST(NodeMemory, NothingIsPublishedWhileAnOlderReleaseRuns) {
   TestCluster cluster(3, [](size_t member, Config& c) {
     c.memory_bytes = kSmallMemory;

@@ -12,6 +12,7 @@ namespace fairlead::node {
 struct Reads::Job {
   uint64_t id = 0;
   bool over = false;
+  bool paged = false;  // it has needed a cursor
   mvcc::ColdRecords cold;
   std::vector<mvcc::Position> unfetched;
   size_t record_bytes = 0;  // the mean in `cold` after the last fetch, or by the index; 0: not known yet
@@ -31,8 +32,7 @@ struct Reads::Job {
 struct Reads::RangeJob : RangeCall, Job {
   mvcc::RangeResult result;
   std::optional<mvcc::RangeCursor> cursor;
-  storage::Pin pin;  // with the cursor: its revision stays on disk
-  bool paged = false;                  // it has needed a cursor
+  storage::Pin pin;                    // with the cursor: its revision stays on disk
   size_t keys_expected = 0;            // of all pages
   Answering answering;                 // of its first lookup
   std::optional<io::Nanos> looked_up;  // how long all lookups took; none: there was none

@@ -321,7 +321,8 @@ void Reads::finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const 
 
 // `done` does not run for a finished job. It runs early if the budget rejects the job (refused_bytes).
 void Reads::fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done) {
-  bool scan = missing.size() >= kScanRecords;
+  // A page of large values has few records, but the whole list would still replace the cache's contents.
+  const bool scan = job->paged || missing.size() >= kScanRecords;
   job->unfetched = std::move(missing);
   fetch_batch(std::move(job), replica_.store->pin(), scan, std::move(done));
 }
