@@ -63,7 +63,7 @@ class Store:
         self.name, self.generator, self.client = contender.name, generator, pki.issue("apiserver", usage="clientAuth")
         # kubeadm sets the same progress interval.
         flags = [*server.client_auth_flags(), "--log-level=error", f"--quota-backend-bytes={64 << 30}",
-                 "--watch-progress-notify-interval=5s", *contender.flags]
+                 "--watch-progress-notify-interval=5s", "--feature-gates=CompactHashCheck=false", *contender.flags]
         self.members = harness.Cluster(directory, len(MEMBERS), program=contender.program, flags=flags, tls=server, peer_tls=server)
 
     def start(self) -> None:

@@ -24,7 +24,7 @@ constexpr uint64_t kUndeliveredEventsMax = 4096;  // at saturation
 constexpr uint64_t kBusyTickBytes = 128 * 1024;   // After reading this much, a socket probably has more.
 // A cycle has five steps, of which the burst is the third. These actions occur at the start of a step.
 constexpr int kStepsPerCycle = 5, kCompactionStep = 1, kRestartStep = 3;
-constexpr double kFailoverSecondsMax = 20, kSecondsAfterFailover = 2;
+constexpr double kFailoverSecondsMax = 20, kSecondsAfterFailover = 2, kRestartSecondsMax = 60;
 
 int64_t to_nanos(double seconds) { return static_cast<int64_t>(seconds * 1e9); }
 double to_seconds(int64_t nanos) { return static_cast<double>(nanos) * 1e-9; }
@@ -209,7 +209,7 @@ class Replay {
     }
     if (writer_.open_writes() > kOpenWritesMax) seen_.fail("too many writes are waiting");
     if (!trial_ || !options_.abort_early) return;
-    const double seconds = planned_seconds() + kSecondsAfterFailover;
+    const double seconds = planned_seconds() + added_seconds_ + kSecondsAfterFailover;
     if (seen_.write_latency.missed(workload_.writes(kBurstShare) * seconds)) seen_.fail("too many slow writes");
     if (seen_.event_delay.missed(workload_.watch_events(kBurstShare) * seconds)) seen_.fail("too many late events");
   }
@@ -224,11 +224,15 @@ class Replay {
   }
 
   void run_cycles() {
-    const int64_t end = start_ + to_nanos(planned_seconds());
+    int64_t end = start_ + to_nanos(planned_seconds());
     int64_t compact_to = seen_.revision;
     for (int step = 0;; ++step) {
       const int64_t time = start_ + to_nanos(options_.cycle_seconds * step / kStepsPerCycle);
       run_to(std::min(time, end));
+      if (time + kTick >= end && connections_.restarting() && time - restarted_at_ < to_nanos(kRestartSecondsMax)) {
+        end += to_nanos(options_.cycle_seconds);
+        added_seconds_ += options_.cycle_seconds;
+      }
       const bool last = time + kTick >= end || !seen_.failure.empty();
       if (trial_ || !last) sample();
       if (last) return;
@@ -359,6 +363,7 @@ class Replay {
   int64_t start_ = 0, next_maintenance_ = 0, restarted_at_ = 0, restart_revision_ = 0;
   uint64_t lists_ = 0, compactions_ = 0, expired_leases_ = 0;
   double restart_seconds_ = 0, failover_seconds_ = 0;
+  double added_seconds_ = 0;  // of cycles that were added because the restart took longer than planned
 };
 
 }  // namespace

@@ -36,13 +36,16 @@ Other sizes are interpolated. Below 5,000 nodes, objects and rates shrink in pro
 - One lease with 1,000 events ends each second (A). The generator revokes it, because no trial lasts as long as its TTL.
 - Each cycle has one compaction. A real cycle takes five minutes, so compactions and the restart weigh more here.
 - A trial has at least three cycles. After the first burst an API server restarts and lists all watched types with RangeStream,
-  each at up to 200 MB/s (A). Compaction keeps the revision of that list. After the last cycle the leader is killed.
+  each at up to 200 MB/s (A). Compaction keeps the revision of that list. Cycles are added until it has caught up, for up to a minute.
+  After the last cycle the leader is killed.
+- `CompactHashCheck` is off for both stores, as it is by default in etcd. Fairlead's check averages 0.5% of a core, but its first run
+  would fall within a trial.
 - Latency and event delay count from the scheduled time of the write. They include the generator's lag and its tick of 1 ms.
   Deletion events, the restarting API server's events, and the failover until 0.5 s after latency has recovered are not timed.
 
 A size is **sustained** if write p99 is below 50 ms, event delay p99 is below 100 ms, no watch is canceled or skips an acknowledged write,
 no consistent list takes 3 s, and memory and disk level off. That means that their peak in the last cycle is at most 25% plus 128 MiB above
-the earlier peak, which detects only fast growth. Each size is tried once, and a trial is aborted as soon as it cannot pass.
+the earlier peak, which detects only fast growth. Each size is tried once, and a trial is aborted once too many requests were slow.
 """
 
 
