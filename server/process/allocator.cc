@@ -139,8 +139,12 @@ void cache_large_blocks(size_t bytes_max) {
   large.bytes_max = bytes_max;
 }
 
-void trim_allocator() {
+void free_cached_blocks() {
   for (FreeList& list : free_lists) list.capacity_left += free_all(std::exchange(list.first, nullptr));
+}
+
+void trim_allocator() {
+  free_cached_blocks();
   std::unique_lock lock(large.mutex);
   const auto lists = std::exchange(large.lists, {});
   io::allocator_cached_bytes = 0;

@@ -21,6 +21,7 @@ void tune_allocator();
 void cache_allocations_on_this_thread();
 // Sets the limit of the cache of large blocks, which is initially 0.
 void cache_large_blocks(size_t bytes_max);
+void free_cached_blocks();  // Empties the calling thread's cache of small blocks.
 // Returns free memory to the system, including the calling thread's small blocks and all large blocks.
 void trim_allocator();
 size_t cached_blocks();  // Counts the small blocks that the calling thread has cached.

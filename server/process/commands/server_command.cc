@@ -23,6 +23,7 @@
 #include "server/member/member.h"
 #include "server/mvcc/lease.h"
 #include "server/node/autocompact.h"
+#include "server/node/memory_plan.h"
 #include "server/node/node.h"
 #include "server/process/allocator.h"
 #include "server/process/commands/proxy_mode.h"
@@ -38,6 +39,7 @@ namespace fairlead::server {
 namespace {
 
 constexpr io::Nanos kTrimInterval = 10 * io::kSecond;
+constexpr uint64_t kMemoryPerThreadCache = 512 << 20;  // An I/O thread's allocator cache is never trimmed.
 constexpr int kExitBadUsage = 2;     // as etcd
 
 Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
@@ -161,7 +163,9 @@ class ServerProcess {
         {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
     trim_allocator();  // Release the memory used during startup.
-    cache_large_blocks(member_->node().config().checkpoint_tail_bytes);  // Each checkpoint frees about this much.
+    // Each checkpoint frees about this much.
+    const node::Config& limits = member_->node().config();
+    cache_large_blocks(std::min(limits.checkpoint_tail_bytes, node::MemoryPlan{limits.memory_bytes}.checkpoint()));
     trim_later();
     return {};
   }
@@ -171,7 +175,8 @@ class ServerProcess {
     const int count = fairlead::parse_integer<int>(options_.fairlead_io_threads).value_or(io::io_threads_for(cpus));
     for (int i = 0; i < count; ++i) {
       io::Thread& thread = world_->start_io_thread();
-      thread.run_and_wait(cache_allocations_on_this_thread);
+      if (settings_.node.memory_bytes / count >= kMemoryPerThreadCache)
+        thread.run_and_wait(cache_allocations_on_this_thread);
       settings_.client_server.io_threads.push_back(&thread);
     }
     if (count > 0) w_.log->info("started I/O threads", {{"threads", count}, {"cpus", cpus}});
@@ -237,6 +242,7 @@ class ServerProcess {
   // takes milliseconds, so a worker does it.
   void trim_later() {
     world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
+      free_cached_blocks();
       const uint64_t checkpoints = member_->node().stats().checkpoints;
       if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints)
         trim_due_ = true;
