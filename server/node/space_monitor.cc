@@ -140,7 +140,9 @@ uint64_t SpaceMonitor::log_bytes_max() const {
 
 uint64_t SpaceMonitor::catch_up_log_bytes_max() const {
   const FreeSpace::Usage usage = disk_usage();
-  const uint64_t wanted = snapshot_log_bytes_max(replica_.config, usage.segments);
+  // Earlier releases load the whole log into memory, so it stays short while the member can still be rolled back.
+  const bool may_grow = replica_.state().feature_level() >= state::kLevelCompression;
+  const uint64_t wanted = snapshot_log_bytes_max(replica_.config, may_grow ? usage.segments : 0);
   return kSnapshotLogFactorMax * free_space_.log_share(usage, wanted / kSnapshotLogFactorMax);
 }
 
