@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <numeric>
 #include <utility>
 
 #include "base/codec.h"
+#include "server/mvcc/key_store.h"
 
 namespace fairlead::storage {
 
@@ -25,17 +25,6 @@ uint64_t digits_of(std::string_view text) {
 }
 
 }  // namespace
-
-size_t shared_prefix(std::string_view a, std::string_view b) {
-  const size_t size = std::min(a.size(), b.size());
-  size_t at = 0;
-  for (; at + 8 <= size; at += 8) {
-    const uint64_t difference = load_fixed<uint64_t>(a.data() + at) ^ load_fixed<uint64_t>(b.data() + at);
-    if (difference != 0) return at + static_cast<size_t>(std::countr_zero(difference)) / 8;
-  }
-  while (at < size && a[at] == b[at]) ++at;
-  return at;
-}
 
 void DirectoryBuilder::add(const mvcc::KeyRecord& record, uint64_t base_revision) {
   char head[kFieldsAt + 1 + 6 * kVarintMax];
@@ -100,7 +89,7 @@ void DirectoryBuilder::sort() {
     auto [items, depth] = groups.back();
     groups.pop_back();
     std::string_view prefix = key_of(items[0]).substr(depth);
-    for (const Item& item : items) prefix = prefix.substr(0, shared_prefix(prefix, key_of(item).substr(depth)));
+    for (const Item& item : items) prefix = prefix.substr(0, mvcc::common_prefix(prefix, key_of(item).substr(depth)));
     depth += prefix.size();
     for (Item& item : items) item.digits = digits_of(key_of(item).substr(depth));
     sort_by_digits(items, scratch);

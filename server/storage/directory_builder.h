@@ -36,6 +36,4 @@ class DirectoryBuilder {
   std::vector<Item> items_;
 };
 
-size_t shared_prefix(std::string_view a, std::string_view b);  // in bytes
-
 }  // namespace fairlead::storage

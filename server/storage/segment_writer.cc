@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "server/mvcc/key_store.h"
 #include "server/storage/block_codec.h"
 #include "server/storage/directory_builder.h"
 #include "server/storage/segment_format.h"
@@ -214,7 +215,7 @@ Status SegmentWriter::State::put_directory(SegmentFooter& footer) {
       put_lengthed(index, k);
       previous = {};
     }
-    const size_t shared = shared_prefix(previous, k);
+    const size_t shared = mvcc::common_prefix(previous, k);
     put_varint(bytes, shared);
     put_lengthed(bytes, k.substr(shared));
     bytes.append(fields);

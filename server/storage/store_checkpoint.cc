@@ -21,8 +21,9 @@ bool mostly_new_keys(const mvcc::FrozenTail& tail) {
   uint64_t all = 0, created = 0;
   for (size_t i = 0; i < tail.records.size(); i += 1 + tail.records.size() / kTailSamples) {
     const std::string_view record = tail.records[i].record.view();
-    all += record.size();
-    if (mvcc::trusted_key_record(record).version == 1) created += record.size();
+    const size_t bytes = record.size() + tail.records[i].following.size();  // The first record stands for its run.
+    all += bytes;
+    if (mvcc::trusted_key_record(record).version == 1) created += bytes;
   }
   return 2 * created > all;
 }
