@@ -245,6 +245,7 @@ class Replay {
   }
 
   void compact(int64_t revision, bool physical) {
+    compacted_ = std::max(compacted_, revision);
     std::string request;
     put_proto_number(request, 1, static_cast<uint64_t>(revision));
     put_proto_number(request, 2, physical ? 1 : 0);
@@ -271,6 +272,12 @@ class Replay {
   void fail_over() {
     wait_for("the restarted API server to catch up", options_.abort_early ? 0 : options_.timeout_seconds,
              [this] { return !connections_.restarting(); });
+    // With real cycles, progress notifications keep idle watches ahead of compaction, so that they can resume.
+    const auto can_resume = [this](const WatchCache* cache) { return cache->revision() >= compacted_; };
+    for (WatchCache* cache : serving_) {
+      if (!can_resume(cache)) cache->consistent_list(monotonic_nanos());
+    }
+    wait_for("idle watches", options_.timeout_seconds, [&] { return std::ranges::all_of(serving_, can_resume); });
     if (!seen_.failure.empty()) return;
     seen_.failover = true;
     print_now(Json().text("phase", "kill-leader"));
@@ -360,7 +367,7 @@ class Replay {
   std::vector<Source> sources_;
   std::vector<double> first_sample_;
   Latencies lag_;
-  int64_t start_ = 0, next_maintenance_ = 0, restarted_at_ = 0, restart_revision_ = 0;
+  int64_t start_ = 0, next_maintenance_ = 0, restarted_at_ = 0, restart_revision_ = 0, compacted_ = 0;
   uint64_t lists_ = 0, compactions_ = 0, expired_leases_ = 0;
   double restart_seconds_ = 0, failover_seconds_ = 0;
   double added_seconds_ = 0;  // of cycles that were added because the restart took longer than planned
