@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import os
 import subprocess
 import time
 
@@ -114,7 +115,7 @@ def test_gibibyte_is_sent_to_a_replacement():
     """A member's pod and claim are deleted in a cluster with 1 GiB of data, which the new member must receive."""
     storage = {"size": "8Gi", "reclaim": "Delete"}
     with under_load("gibibyte", storage=storage) as (cluster, traffic):
-        value = b64("x" * MIB)
+        value = b64(os.urandom(MIB))  # incompressible
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda i: call(cluster.endpoint(), "kv/put", {"key": b64(f"big/{i}"), "value": value}), range(1024)))
         victim, ids = next(name for name in cluster.pods() if name != cluster.leader()), set(cluster.voters())

@@ -115,6 +115,7 @@ Result<std::string> text_of(const std::string& key, const Flag& flag, const YAML
         return joined;
       }
       if (flag.kind == Kind::kBytes && kind == "number") return integer_of(key, node, "bytes");
+      if (key == "fairlead-io-threads" && kind == "number") return integer_of(key, node, "uint");
       if (key == "proxy" && kind == "bool") return node.Scalar();  // YAML takes on and off for booleans
       if (kind != "string") return wrong_kind(key, node, "string");
       return string_of(node);

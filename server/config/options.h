@@ -131,7 +131,7 @@ struct Options {
   std::string fairlead_compression = "zstd";
   int64_t fairlead_memory_limit_bytes = 0;  // 0: half of the cgroup's limit, or of the machine
   bool fairlead_skip_memory_check = false;
-  int64_t fairlead_value_cache_bytes = 0;   // 0: a quarter of the memory limit, at most 64 MiB
+  int64_t fairlead_value_cache_bytes = 0;  // 0: automatic, up to a quarter of the memory limit
   int64_t fairlead_checkpoint_tail_bytes = 32 << 20;
   int64_t fairlead_scrub_rate_bytes = 8 << 20;
   int64_t fairlead_scrub_interval_ms = 24 * 3'600'000;

@@ -369,6 +369,10 @@ TEST(ConfigFile, HoweverItWasSaved) {
   }
 }
 
+TEST(ConfigFile, IoThreadsMayBeANumber) {
+  EXPECT_EQ(options_from_text("fairlead-io-threads: 2")->fairlead_io_threads, "2");
+}
+
 TEST(ConfigFile, UnknownKeysAreWarnedOf) {
   auto o = options_from_text("name: a\nsize: 3\nconfig-file: b\nsocket-options: {reuse-everything: true}\n");
   ASSERT_TRUE(o.is_ok()) << o.status().to_string();

@@ -103,7 +103,10 @@ void log_settings(io::Logger& log, const Options& o, int64_t quota_bytes, bool i
                                        {"discovery-cacert", o.discovery_cacert},
                                        {"discovery-user", discovery_user},
                                        {"downgrade-check-interval", downgrade_check},
-                                       {"max-learners", o.max_learners}});
+                                       {"max-learners", o.max_learners},
+                                       {"fairlead-compression", o.fairlead_compression},
+                                       {"fairlead-commit-interval", duration_text(o.fairlead_commit_interval_ms)},
+                                       {"fairlead-io-threads", o.fairlead_io_threads}});
 }
 
 void log_deprecated_flags(io::Logger& log, const Options& options) {
