@@ -337,7 +337,7 @@ const Flag kFlags[] = {
      "I/O method for writing the Raft log: auto, uring or pwrite.", "e2e/interop/flags_test.sh: fairlead-log-io"},
     {"Fairlead", "fairlead-io-threads", Kind::kString, field<&Options::fairlead_io_threads>,
      "Number of threads for TLS, HTTP/2 and socket I/O, from 0 to 64. With auto, up to 4 depending on the CPU limit, and none below 3 CPUs.",
-     "e2e/cluster/io_threads_test.py"},
+     "e2e/cluster/io_threads_test.py: test_the_default_on_two_cpus_is_no_thread"},
     {"Fairlead", "fairlead-memory-limit", Kind::kBytes, field<&Options::fairlead_memory_limit_bytes>,
      "Amount of memory from which the value cache and response buffers are sized, e.g. 2GiB (0 uses half of the cgroup or machine memory).",
      "e2e/interop/flags_test.sh: fairlead-memory-limit"},

@@ -38,7 +38,6 @@ conformance_bin() {
   echo "$bin"
 }
 
-# Matching the test cluster's version lets both builds share compiled packages.
 apiserver_version=0.37.3
 
 apiserver_dir() {
