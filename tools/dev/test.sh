@@ -184,6 +184,7 @@ upgrade_jobs() { pytest_job upgrade e2e/upgrade "$@"; }
 
 # The tests that need only the build. The end-to-end tests mostly wait, so the simulator runs beside them at a low priority.
 test_product() {
+  build_programs fairlead-bench # The cluster tests use it as their load.
   test_unit
   say "End-to-end tests with real processes, and the simulator"
   job simulator counted at_low_priority test_sim
