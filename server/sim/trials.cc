@@ -83,7 +83,13 @@ std::vector<uint64_t> Trials::starts() const {
 }
 
 void Trials::standstill() {
-  if (!world_.wait(20 * kSecond, [this] { return settled(); })) return;  // a member is down or was not removed
+  // A log write that began while a disk was slow keeps its latency. Until it ends, that member may receive no entries.
+  const auto is_durable = [this](size_t member) {
+    const raft::Raft& raft = cluster_->node(member)->raft();
+    return raft.durable_index() >= raft.commit();
+  };
+  const auto ready = [&] { return settled() && std::all_of(members_.begin(), members_.end(), is_durable); };
+  if (!world_.wait(20 * kSecond, ready)) return;  // a member is down or was not removed
   std::vector<uint64_t> before = starts();
   Term term = cluster_->node(leader_)->raft().term();
   io::Nanos election = cluster_->node(leader_)->config().election_timeout;
