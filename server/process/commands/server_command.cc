@@ -38,7 +38,7 @@
 namespace fairlead::server {
 namespace {
 
-constexpr io::Nanos kTrimInterval = 10 * io::kSecond;
+constexpr io::Nanos kTrimInterval = 5 * io::kSecond;
 constexpr uint64_t kMemoryPerThreadCache = 512 << 20;  // An I/O thread's allocator cache is never trimmed.
 constexpr int kExitBadUsage = 2;     // as etcd
 
