@@ -81,7 +81,7 @@ verb_help() {
       --release COMMIT  also measure that commit, in turn, for the main targets             35 min, 30 min
       --merge           update only the measured parts of the published report
       kubernetes        replay Kubernetes' requests; find the most nodes sustained          20 min
-      apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      10 min
+      apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      6 min
       start [--rounds N] [--starts N]
                         time from startup to the first write; 1,000 starts and stops        2 min
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min
