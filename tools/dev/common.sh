@@ -9,7 +9,7 @@ log_dir=${FAIRLEAD_LOG_DIR:-$root/build/log}
 jobs=${FAIRLEAD_JOBS:-$(nproc 2>/dev/null || echo 1)}
 host_arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 etcd_version=3.7.5
-kubernetes_version=1.36.3
+kubernetes_version=1.37.3
 # Earlier releases. The current build must interoperate with their programs and read their data.
 released_commits=(0aa57c2 2119c7e)
 released_commit=${released_commits[0]}

@@ -13,7 +13,7 @@ kubernetes_ldflags() {
   for package in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
     # Without the stamp the version is v0.0.0-master, and version-skew checks refuse it.
     flags+=" -X $package.gitVersion=v$kubernetes_version -X $package.gitMajor=1"
-    flags+=" -X $package.gitMinor=36 -X $package.gitTreeState=clean"
+    flags+=" -X $package.gitMinor=37 -X $package.gitTreeState=clean"
   done
   echo "$flags"
 }
