@@ -32,9 +32,9 @@ REASONS = [
     Reason("**{} times less CPU** for a write to a busy cluster of three members", "CPU per write", "put-3-256", "cpu_us_per_op", "µs"),
     Reason("**{} times shorter gap in writes** when the leader's process dies", "Failover", "failover", "gap_ms", "ms"),
     Reason("**{} times less memory** for a million keys, after a restart",
-           "Memory, 1M keys", "memory", "anonymous_after_restart_bytes", "MiB", MIB),
-    Reason("**{} times lower watch latency** at the 99th percentile, with 1,000 watchers", "Watch latency, p99", "watch-1", "p99_ms", "ms"),
-    Reason("**{} times faster restarts** of a member with a million keys", "Restart, 1M keys", "memory", "restart_seconds", "s"),
+           "Memory", "memory", "anonymous_after_restart_bytes", "MiB", MIB),
+    Reason("**{} times lower watch latency** at the 99th percentile, with 1,000 watchers", "Watch p99", "watch-1", "p99_ms", "ms"),
+    Reason("**{} times faster restarts** of a member with a million keys", "Restart", "memory", "restart_seconds", "s"),
 ]
 KUBERNETES_REASONS = {  # by the unit of a target in kubernetes.json
     "nodes": "**{} times as many Kubernetes nodes** in a replay of their requests",
