@@ -390,7 +390,7 @@ std::string Command::flag_lines(const std::vector<Flag>& flags) {
     if (*type_name(f->kind)) left += std::string(" ") + type_name(f->kind);
     std::string right = f->usage;
     bool zero = f->value.empty() || f->value == "false" || f->value == "0";
-    if (!zero) {
+    if (!zero && !f->changed) {  // A given value is not the default, and may be a password.
       if (f->kind == Kind::kString)
         right += " (default " + go_quote(f->value) + ")";
       else if (f->kind == Kind::kList)
