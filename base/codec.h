@@ -38,6 +38,11 @@ inline char* store_varint(char* out, uint64_t value) {
   return out;
 }
 void put_varint(std::string& out, uint64_t value);
+// Appends integers, enums and bools. Negative numbers take ten bytes.
+template <typename... Numbers>
+void put_varints(std::string& out, Numbers... numbers) {
+  (put_varint(out, static_cast<uint64_t>(numbers)), ...);
+}
 inline void put_lengthed(std::string& out, std::string_view s) {
   put_varint(out, s.size());
   out.append(s);
@@ -67,6 +72,10 @@ class Reader {
   uint64_t varint() {
     if (p_ != end_ && static_cast<unsigned char>(*p_) < 0x80) return static_cast<unsigned char>(*p_++);
     return long_varint();
+  }
+  template <typename... Numbers>
+  void varints(Numbers&... numbers) {
+    ((numbers = static_cast<Numbers>(varint())), ...);
   }
   std::string_view bytes(size_t n) {
     if (remaining() < n) return fail(), std::string_view{};

@@ -66,6 +66,23 @@ enum class PlantedBug : uint8_t {
   kFailoverUnlimited,      // early elections are not rate limited
   kLeaseNotExtended,       // a new leader does not extend leases for the time that its predecessor may still renew them
 
+  // Replication between clusters.
+  kRoleNotCheckedAtApply,      // a standby or a demoted cluster applies clients' writes
+  kStandbyServesLinearizable,  // the role is not checked after the quorum round of a read
+  kDemotedRenews,              // a cluster that is not the primary acknowledges keepalives
+  kBatchOutOfSequence,         // a standby accepts a batch that does not continue its position
+  kTimelineIgnored,            // a standby follows a source whose history lacks its position
+  kDemotedForTwo,              // a demoted cluster can be demoted again for another target
+  kPromoteUndrained,           // a switchover promotes the target without draining the source
+  kAbortWithoutCancel,         // an abort lifts the fence without canceling the promotion
+  kForcedWithoutBump,          // a forced promotion does not bump the revisions
+  kOldPrimaryStays,            // a primary that was replaced by a forced promotion is not demoted
+  kUnknownLeasePermanent,      // a lease whose grant did not reach the standby never expires
+  kMetadataGap,                // a source omits metadata changes that its journal no longer has
+  kCompactionSkipped,          // a source streams across compacted revisions
+  kReseedKeepsDeleted,         // seeding again keeps the keys whose deletes were compacted
+  kReseedDropsOldCopy,         // seeding again compacts the previous copy before the new one is complete
+
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
   kOperatorLearnerWaitsForever,  // a new member that never answers is not given up
@@ -114,6 +131,8 @@ enum class PlantedBug : uint8_t {
   kOperatorIgnoresNodes,         // members stay on one node
   kOperatorRepairWaits,          // a stuck addition blocks a repair
 };
+
+constexpr PlantedBug kFirstReplicationBug = PlantedBug::kRoleNotCheckedAtApply;
 
 // What fairlead-sim must find.
 struct PlantedName {
@@ -172,6 +191,21 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kMinorityDeposesLeader, "minority_deposes_leader"},
     {PlantedBug::kFailoverUnlimited, "failover_unlimited"},
     {PlantedBug::kLeaseNotExtended, "lease_not_extended"},
+    {PlantedBug::kRoleNotCheckedAtApply, "role_not_checked_at_apply"},
+    {PlantedBug::kStandbyServesLinearizable, "standby_serves_linearizable"},
+    {PlantedBug::kDemotedRenews, "demoted_renews"},
+    {PlantedBug::kBatchOutOfSequence, "batch_out_of_sequence"},
+    {PlantedBug::kTimelineIgnored, "timeline_ignored"},
+    {PlantedBug::kDemotedForTwo, "demoted_for_two"},
+    {PlantedBug::kPromoteUndrained, "promote_undrained"},
+    {PlantedBug::kAbortWithoutCancel, "abort_without_cancel"},
+    {PlantedBug::kForcedWithoutBump, "forced_without_bump"},
+    {PlantedBug::kOldPrimaryStays, "old_primary_stays"},
+    {PlantedBug::kUnknownLeasePermanent, "unknown_lease_permanent"},
+    {PlantedBug::kMetadataGap, "metadata_gap"},
+    {PlantedBug::kCompactionSkipped, "compaction_skipped"},
+    {PlantedBug::kReseedKeepsDeleted, "reseed_keeps_deleted"},
+    {PlantedBug::kReseedDropsOldCopy, "reseed_drops_old_copy"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -1,6 +1,6 @@
 # fairlead_proto: messages only. fairlead_proto_grpc: gRPC C++ client stubs besides, for ctl, the operator and bench;
 # the server does not link it.
-set(names kv auth rpc fairlead lock election health reflection otlp)
+set(names kv auth rpc fairlead replication lock election health reflection otlp)
 set(out ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${out})
 foreach(name ${names})

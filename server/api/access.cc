@@ -27,6 +27,12 @@ const std::unordered_map<std::string_view, Access>& table() {
       {"/fairleadpb.KV/Put", kAdmin},  // it drops history, as Compact does
       {"/fairleadpb.Cluster/ReplaceMember", kAdmin},
       {"/fairleadpb.Cluster/Endpoints", kOpen},
+      {"/fairleadpb.Replication/Status", kAnyUser},
+      {"/fairleadpb.Replication/ReadChanges", kAdmin},
+      {"/fairleadpb.Replication/ReadMetadata", kAdmin},
+      {"/fairleadpb.Replication/Apply", kAdmin},
+      {"/fairleadpb.Replication/ChangeRole", kAdmin},
+      {"/fairleadpb.Replication/Range", kAdmin},
       {"/etcdserverpb.Cluster/MemberAdd", kAdmin},
       {"/etcdserverpb.Cluster/MemberRemove", kAdmin},
       {"/etcdserverpb.Cluster/MemberUpdate", kAdmin},

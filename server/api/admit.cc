@@ -11,14 +11,19 @@ namespace {
 constexpr size_t kStreamsPruneMin = 1024;   // this many, and ended ones are dropped between checks
 constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a stream costs more to open again than a call
 
+constexpr std::string_view kSnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
+
+bool uses_keys(std::string_view path) {
+  for (std::string_view service : {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/",
+                                   "/v3lockpb.Lock/", "/v3electionpb.Election/", "/fairleadpb.KV/"})
+    if (path.starts_with(service)) return true;
+  return false;
+}
+
 // Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
 bool served_when_fenced(std::string_view path) {
-  if (path == "/etcdserverpb.Maintenance/Snapshot") return false;
-  for (std::string_view service :
-       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/etcdserverpb.Auth/", "/v3lockpb.Lock/",
-        "/v3electionpb.Election/", "/fairleadpb.KV/"})
-    if (path.starts_with(service)) return false;
-  return true;
+  return !uses_keys(path) && path != kSnapshotMethod && !path.starts_with("/etcdserverpb.Auth/") &&
+         !path.starts_with("/fairleadpb.Replication/");
 }
 
 }  // namespace
@@ -50,6 +55,9 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
 Status Admission::check_method_allowed(std::string_view path) const {
   FAILPOINT(afterIsMemberExist);
   if (is_fenced(node_) && !served_when_fenced(path)) return state::err_fenced();
+  const state::Replication& replication = node_.state().replication();
+  if (!replication.readable() && (uses_keys(path) || (replication.standby.seeding && path == kSnapshotMethod)))
+    return replication.rejection();
   if (!node_.is_learner()) return {};
   bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
                 path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
@@ -80,6 +88,16 @@ void Admission::end_streams(const Status& reason, const std::function<bool(const
     return true;
   });
   for (net::CallRef& call : ended) call->finish(reason);
+}
+
+// A watcher that starts in the future may have seen revisions of another timeline, so all watchers must reconnect.
+void Admission::on_role_changed() {
+  const state::Replication& replication = node_.state().replication();
+  end_streams(replication.readable() ? unavailable("fairlead: the cluster's role or timeline has changed; reconnect")
+                                     : replication.rejection(),
+              [this](const OpenStream& s) {
+                return !s.call->done() && (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
+              });
 }
 
 void Admission::schedule_check() {

@@ -36,6 +36,7 @@ class Admission {
 
   // The router calls this before each RPC. `request` is null for a stream.
   Status admit(net::ServerCall& call, const Bytes* request);
+  void on_role_changed();  // ends the streams that depend on the cluster's replication role
   const std::vector<ClientVersion>& client_versions() const { return client_versions_; }
 
  private:

@@ -35,6 +35,7 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
       lease_(world, node, access_),
       cluster_(world, node, access_),
       probe_(world, node, access_),
+      replication_(world, node, access_),
       top_(world, node, access_, kv_.hot_keys(), watch_.calls()),
       snapshot_(world, node, access_),
       maintenance_(world, node, access_),
@@ -59,6 +60,7 @@ void Api::add_client_routes(net::Router& router) {
   lease_.add_routes(router);
   cluster_.add_routes(router);
   probe_.add_routes(router);
+  replication_.add_routes(router);
   top_.add_routes(router);
   snapshot_.add_routes(router);
   maintenance_.add_routes(router);

@@ -27,6 +27,7 @@
 #include "server/api/metrics.h"
 #include "server/api/peer_endpoints.h"
 #include "server/api/probe.h"
+#include "server/api/replication.h"
 #include "server/api/snapshot.h"
 #include "server/api/top.h"
 #include "server/api/watch.h"
@@ -93,6 +94,8 @@ class Api {
   // For pages that parts above the Api serve.
   AccessControl& access() { return access_; }
 
+  void on_role_changed() { admission_.on_role_changed(); }
+
   // Spans that wait are sent, once; for the end of the program.
   void flush_traces(std::function<void()> done);
 
@@ -114,6 +117,7 @@ class Api {
   LeaseService lease_;
   ClusterService cluster_;
   ProbeService probe_;
+  ReplicationService replication_;
   TopService top_;
   SnapshotService snapshot_;
   MaintenanceService maintenance_;

@@ -85,6 +85,7 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
     if ((ready || !check.ready_only) && (only.empty() || only == check.name) &&
         std::find(excluded.begin(), excluded.end(), check.name) == excluded.end())
       names.push_back(check.name);
+  if (ready && only == "primary") names.emplace_back("primary");  // for load balancers; not part of /readyz
   if (names.empty() && !only.empty()) return reply->send(net::page_not_found());
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   auto answer = [this, shared, names, verbose, root](const Status& linearizable) {
@@ -93,6 +94,7 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
     for (std::string_view name : names) {
       std::string reason;
       if (name == "linearizable_read" && !linearizable.is_ok()) reason = linearizable.message();
+      if (name == "primary") reason = node_.barrier().check_role(linearizable, false).message();
       if (name == "data_corruption") reason = corruption_reason();
       if (name == "non_learner" && node_.status().is_learner) reason = "not supported for learner";
       ok &= reason.empty();
@@ -104,7 +106,7 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
     }
     shared->send(net::plain_text(ok ? 200 : 503, ok ? (verbose ? lines + "ok\n" : "ok\n") : lines + "\n"));
   };
-  bool needs_barrier = std::find(names.begin(), names.end(), "linearizable_read") != names.end();
+  bool needs_barrier = only == "primary" || std::find(names.begin(), names.end(), "linearizable_read") != names.end();
   if (!needs_barrier) return answer(Status());
   if (!node_.has_leader()) return answer(node::err_no_leader());
   node_.barrier().wait(answer);

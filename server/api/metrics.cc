@@ -3,6 +3,7 @@
 #include "base/status.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "server/api/replication.h"
 #include "server/telemetry/metrics_page.h"
 
 namespace fairlead::api {
@@ -43,6 +44,7 @@ void add_server(telemetry::Page& page, const node::Node& node) {
   page.gauge("fairlead_feature_level",
              "The feature level (version of Fairlead's replicated features) that all members have agreed on.",
              node.state().feature_level());
+  add_replication_metrics(page, node);
   page.gauge("fairlead_fenced", "1 if a CORRUPT alarm is active for this member, which then rejects client requests.",
              is_fenced(node));
   page.gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",

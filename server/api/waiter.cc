@@ -233,6 +233,7 @@ void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
   Waiter* owner = waiter.get();  // alive during its callback
   waiter->acquire([call, owner, reply = std::move(reply)](const Status& status, int64_t revision) {
     // Errors have the messages of etcd's concurrency package, and no specific status code.
+    if (state::is_role_rejection(status)) return call->finish(status);
     if (!status.is_ok()) return call->finish({Code::kUnknown, std::string(status.message())});
     call->reply(reply(*owner, revision));
   });

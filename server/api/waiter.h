@@ -32,6 +32,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   int64_t create_revision() const { return create_revision_; }
 
   void on_batch(const mvcc::WatchBatch& batch) override;
+  void on_role_changed() override { watch_over(); }  // The next read fails unless the cluster is a primary.
 
  private:
   void enter();

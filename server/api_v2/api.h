@@ -21,6 +21,7 @@ class Api {
 
   // Takes ownership of the reply and returns true if the request is for the v2 API.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
+  void end_watches() { keys_.end_watches(); }
 
  private:
   void route(const net::HttpRequest& request, std::string_view section, Reply reply);

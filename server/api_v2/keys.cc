@@ -22,11 +22,13 @@ void Keys::serve(const net::HttpRequest& request, Reply reply) {
 }
 
 void Keys::execute(KeyRequest request, Reply reply) {
+  if (Status s = node_.state().replication().check_readable(); !s.is_ok()) return reply->send(error_response(s));
   if (request.method) return write(request, std::move(reply));
   if (!request.quorum) return request.wait ? wait(request, std::move(reply)) : read(std::move(request), reply);
   // As in etcd, quorum takes precedence over wait.
   if (PLANTED(kV2StaleRead)) return read(std::move(request), std::move(reply));
-  node_.barrier().wait([this, request = std::move(request), reply = std::move(reply)](const Status& status) {
+  node_.barrier().wait([this, request = std::move(request), reply = std::move(reply)](const Status& waited) {
+    const Status status = node_.barrier().check_role(waited, false);
     status.is_ok() ? read(request, reply) : reply->send(error_response(status));
   });
 }

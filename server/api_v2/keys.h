@@ -18,6 +18,7 @@ class Keys {
       : loop_(*world.loop), node_(node), auth_(auth), watchers_(*world.loop, node) {}
 
   void serve(const net::HttpRequest& request, Reply reply);
+  void end_watches() { watchers_.end_all(); }
 
  private:
   void execute(KeyRequest request, Reply reply);

@@ -124,6 +124,10 @@ void Watchers::poll_lagging() {
   for (auto next = lagging_.begin(); next != lagging_.end();) catch_up(next++->second);
 }
 
+void Watchers::end_all() {
+  while (!by_path_.empty()) end(by_path_.begin());
+}
+
 void Watchers::end(Map::iterator at) {
   at->second.reply->on_gone(nullptr);
   at->second.reply->end();

@@ -27,6 +27,7 @@ class Watchers final : public node::V2Listener {
 
   // The response headers must have been sent, and the request's waitIndex must still be in the history.
   void add(const KeyRequest& request, Reply reply);
+  void end_all();
 
   void on_change(const v2::Change& change) override;
   void on_tree_replaced(uint64_t index_before) override;

@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "server/import/v2_bucket.h"
 #include "server/mvcc/history_limits.h"
+#include "server/mvcc/lease.h"
 #include "server/state/alarm.h"
 #include "server/state/feature_level.h"
 #include "server/state/version.h"
@@ -18,12 +19,6 @@ constexpr uint64_t kSegmentBytesMax = 64 << 20;
 constexpr size_t kDanglingMax = 1'000'000;
 constexpr uint64_t kLogSegment = 1;  // number of the log's first segment
 constexpr uint64_t kLogBatch = 1;
-
-std::string id_bytes(int64_t id) {
-  std::string out(8, '\0');
-  store_fixed(out.data(), __builtin_bswap64(static_cast<uint64_t>(id)));
-  return out;
-}
 
 Status bad_key(std::string_view key, std::string_view what) {
   std::optional<bolt::RevisionKey> r = bolt::parse_revision_key(key);
@@ -188,7 +183,7 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
     payload.clear();
     put_varint(payload, zigzag(lease.ttl));
     put_varint(payload, zigzag(lease.remaining_ttl));
-    RETURN_IF_ERROR(add(mvcc::SideKind::kLease, id_bytes(lease.id), payload));
+    RETURN_IF_ERROR(add(mvcc::SideKind::kLease, mvcc::lease_record_id(lease.id), payload));
   }
   report_.leases = state.leases.size();
   for (const auto& [key, limit] : live_limits_)

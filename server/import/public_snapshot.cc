@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "server/import/limit_list.h"
 #include "server/mvcc/history_limits.h"
+#include "server/mvcc/lease.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/state/alarm.h"
 #include "server/state/membership.h"
@@ -64,7 +65,7 @@ void add_lease(const mvcc::SideRecord& record, bolt::EtcdState& out) {
   if (record.id.size() != sizeof(int64_t)) return;
   Reader in(record.payload);
   bolt::EtcdLease lease;
-  lease.id = static_cast<int64_t>(__builtin_bswap64(load_fixed<uint64_t>(record.id.data())));
+  lease.id = mvcc::lease_of_record(record.id);
   lease.ttl = unzigzag(in.varint());
   lease.remaining_ttl = unzigzag(in.varint());
   if (in.ok()) out.leases.push_back(lease);

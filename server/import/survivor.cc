@@ -106,6 +106,8 @@ void Survivor::apply_entries() {
     cold_.clear();
     entries_.pop_front();
   }
+  if (state_.replication().standby.seeding)
+    return done_(failed_precondition(store_->dir() + " belongs to a standby that is being seeded, and is incomplete"));
   pin();
 }
 

@@ -29,6 +29,8 @@ Status Member::start(Callbacks callbacks) {
   if (discovery_service_) discovery_service_->start();
   RETURN_IF_ERROR(start_servers());
   start_compactor();
+  node_->roles().set_listener(lifetime_.guard([this] { on_role_changed(); }));
+  on_role_changed();
   node_->on_published([this] { callbacks_.on_ready(serve_clients()); });
   phase_ = Phase::kRunning;
   return {};
@@ -104,7 +106,7 @@ Status Member::start_servers() {
 void Member::start_compactor() {
   node::AutoCompactor::Store store;
   store.revision = [this] { return node_->keyspace().revision(); };
-  store.is_leader = [this] { return node_->is_leader(); };
+  store.is_leader = [this] { return node_->is_leader() && node_->state().replication().primary(); };
   store.compact = [this](int64_t revision, std::function<void(const Status&)> done) {
     node_->propose(mvcc::CompactRequest{revision},
                    [done](const Status& status, const mvcc::ApplyResult*) { done(status); });
@@ -128,6 +130,23 @@ void Member::serve_admin_socket() {
   if (status.is_ok()) return world_.log->info("serving the admin socket", {{"address", address}});
   world_.log->error("failed to listen on the admin socket; if its path is too long, use a relative --data-dir",
                     {{"address", address}, {"error", status.message()}});
+}
+
+void Member::on_role_changed() {
+  api_->on_role_changed();
+  api_v2_->end_watches();
+  disconnect_if_demoted();
+}
+
+// Moving an address does not move open connections. This repeats, because clients may reconnect before it has moved.
+void Member::disconnect_if_demoted() {
+  world_.loop->cancel_timer(std::exchange(disconnect_timer_, 0));
+  if (node_->state().replication().role != state::ClusterRole::kDemoted) return;
+  client_server_->close_connections_gracefully();
+  disconnect_timer_ = world_.loop->add_timer(world_.loop->now() + io::kSecond, lifetime_.guard([this] {
+    disconnect_timer_ = 0;
+    disconnect_if_demoted();
+  }));
 }
 
 // ---- stop

@@ -93,6 +93,8 @@ class Member {
   void add_client_routes();
   Status start_servers();
   void start_compactor();
+  void on_role_changed();
+  void disconnect_if_demoted();
   Status serve_clients();
   void serve_admin_socket();
   void drain();
@@ -116,6 +118,7 @@ class Member {
   std::unique_ptr<ConnectionBudget> connection_budget_;
   std::unique_ptr<ResponseBudget> response_budget_;
   std::vector<std::string> plain_metrics_addresses_;  // the metrics listeners without TLS
+  io::TimerId disconnect_timer_ = 0;
   Lifetime lifetime_;  // destroyed first, which disables the callbacks that a net::Server's destructor would run
 };
 

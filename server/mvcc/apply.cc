@@ -21,13 +21,6 @@ const std::vector<RequestOp>& branch(const TxnRequest& request, bool succeeded) 
   return succeeded ? request.success : request.failure;
 }
 
-// Ids sort as numbers do (negative ones behind, as etcd never grants them).
-std::string lease_key(int64_t id) {
-  std::string key;
-  put_fixed(key, __builtin_bswap64(static_cast<uint64_t>(id)));
-  return key;
-}
-
 bool compare_holds(CompareResult result, std::strong_ordering order) {
   switch (result) {
     case CompareResult::kEqual:
@@ -492,7 +485,7 @@ void KeyspaceImpl::store_lease(int64_t id, const Lease& lease, SidePosition posi
   std::string payload;
   put_varint(payload, zigzag(lease.ttl));
   put_varint(payload, zigzag(lease.remaining_ttl));
-  side_.set(SideKind::kLease, lease_key(id), payload, position);
+  side_.set(SideKind::kLease, lease_record_id(id), payload, position);
   chain_ = mix(mix(chain_, static_cast<uint64_t>(id)), crc32c(payload));
 }
 
@@ -527,7 +520,7 @@ bool KeyspaceImpl::run_revoke(Txn& txn, const LeaseRevokeRequest& r, size_t keys
   if (!running_slots_.empty()) return false;
   running_slots_ = std::vector<SlotId>();
   leases_.erase(r.id);
-  side_.erase(SideKind::kLease, lease_key(r.id));
+  side_.erase(SideKind::kLease, lease_record_id(r.id));
   chain_ = mix(chain_, ~static_cast<uint64_t>(r.id));
   return true;
 }

@@ -47,19 +47,19 @@ void HistoryLimits::set(std::string_view key, const HistoryLimit& limit) {
   entry.limit = limit;
 }
 
+void HistoryLimits::erase(std::string_view key) {
+  const auto it = entries_.find(key);
+  if (it == entries_.end()) return;
+  by_floor_.erase({it->second.limit.floor, key});
+  untrimmed_.erase({it->second.trimmed_to, key});
+  entries_.erase(it);
+}
+
 std::vector<std::string> HistoryLimits::remove_ended(int64_t compact_revision) {
   std::vector<std::string> removed;
-  for (auto it = entries_.begin(); it != entries_.end();) {
-    const auto& [key, entry] = *it;
-    if (entry.limit.keep > 0 || entry.limit.floor > compact_revision) {
-      ++it;
-      continue;
-    }
-    by_floor_.erase({entry.limit.floor, key});
-    untrimmed_.erase({entry.trimmed_to, key});
-    removed.push_back(key);
-    it = entries_.erase(it);
-  }
+  for (const auto& [key, entry] : entries_)
+    if (entry.limit.keep == 0 && entry.limit.floor <= compact_revision) removed.push_back(key);
+  for (const std::string& key : removed) erase(key);
   return removed;
 }
 

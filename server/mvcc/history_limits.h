@@ -45,6 +45,7 @@ class HistoryLimits {
   size_t size() const { return entries_.size(); }
   const HistoryLimit* find(std::string_view key) const;
   void set(std::string_view key, const HistoryLimit& limit);
+  void erase(std::string_view key);
   // Erases the entries of removed limits whose floor is at or below the compact revision. Returns their keys.
   std::vector<std::string> remove_ended(int64_t compact_revision);
 

@@ -127,6 +127,7 @@ class KeyspaceImpl {
  private:
   friend class Keyspace;
   friend class BulkLoader;
+  friend class Copier;
   friend class RangeCursor;
   friend class CompareScan;
   friend class ResponseEstimate;

@@ -62,6 +62,12 @@ void Keyspace::unpin(Pin pin) {
   impl_->pinned_.erase(impl_->pinned_.find(it->second));
   impl_->pins_.erase(it);
 }
+void Keyspace::advance_pin(Pin pin, int64_t revision) {
+  auto it = impl_->pins_.find(pin);
+  CHECK(it != impl_->pins_.end() && it->second <= revision, "a pin can only move forward");
+  impl_->pinned_.erase(impl_->pinned_.find(std::exchange(it->second, revision)));
+  impl_->pinned_.insert(revision);
+}
 std::optional<int64_t> Keyspace::lowest_pin() const {
   return impl_->pinned_.empty() ? std::nullopt : std::optional(*impl_->pinned_.begin());
 }
@@ -205,9 +211,12 @@ std::optional<Position> Keyspace::previous(std::string_view key, Position positi
   impl_->cache_budget_.on_previous_read(impl_->revision_);
   if (position.main <= impl_->compact_revision_) return std::nullopt;
   if (impl_->limits_.floor_above(key, {}, position.main - 1) != 0) return std::nullopt;
-  SlotId id = impl_->find(key);
-  if (id == kNoSlot) return std::nullopt;
-  return impl_->position_at(impl_->slots_[id], position.main - 1);
+  return position_at(key, position.main - 1);
+}
+
+std::optional<Position> Keyspace::position_at(std::string_view key, int64_t revision) const {
+  const SlotId id = impl_->find(key);
+  return id == kNoSlot ? std::nullopt : impl_->position_at(impl_->slots_[id], revision);
 }
 
 }  // namespace fairlead::mvcc

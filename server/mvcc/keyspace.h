@@ -120,6 +120,7 @@ class Keyspace {
   using Pin = uint64_t;
   Pin pin(int64_t revision);
   void unpin(Pin pin);
+  void advance_pin(Pin pin, int64_t revision);  // unlike pin(), this accepts a compacted revision
   std::optional<int64_t> lowest_pin() const;
 
   // Offers a fetched record to the cache; ignored unless it is still the newest of its key.
@@ -196,12 +197,15 @@ class Keyspace {
   size_t record_bytes(std::string_view key, Position position) const;
   // Positions of a key's revisions at or after `from`, oldest first, at most `max`.
   std::vector<Position> revisions_of(std::string_view key, Position from, size_t max) const;
+  // The key's record that is current at a revision, which must be pinned or not compacted. Nothing if it is deleted.
+  std::optional<Position> position_at(std::string_view key, int64_t revision) const;
   // What `key` was at the revision before that of `position`: nothing if it was deleted or not there, or if it may be
   // compacted away (a previous value is readable only for events after the compact revision and the key's floor).
   std::optional<Position> previous(std::string_view key, Position position) const;
 
  private:
   friend class BulkLoader;
+  friend class Copier;
   friend class RangeCursor;
   friend class CompareScan;
   friend class ResponseEstimate;

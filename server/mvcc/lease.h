@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/codec.h"
 #include "base/status.h"
 #include "server/mvcc/deadlines.h"
 
@@ -31,6 +32,16 @@ constexpr size_t kCheckpointsSkippedMax = 1000;  // in one call of to_checkpoint
 int64_t min_ttl(int64_t election_timeout_ms);
 // What a grant must carry through the log.
 int64_t granted_ttl(int64_t requested_ttl, int64_t min_ttl);
+
+// Converts between a lease ID and the ID of its record, which is big-endian so that records sort by lease ID.
+inline std::string lease_record_id(int64_t lease) {
+  std::string id;
+  put_fixed(id, __builtin_bswap64(static_cast<uint64_t>(lease)));
+  return id;
+}
+inline int64_t lease_of_record(std::string_view id) {
+  return static_cast<int64_t>(__builtin_bswap64(load_fixed<uint64_t>(id.data())));
+}
 
 class LeaseClock {
  public:

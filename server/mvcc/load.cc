@@ -1,6 +1,7 @@
 // The index from directories: keys in order, each with its revisions.
 #include "base/codec.h"
 #include "server/mvcc/impl.h"
+#include "server/mvcc/lease.h"
 
 namespace fairlead::mvcc {
 
@@ -86,7 +87,7 @@ Status BulkLoader::finish() {
       s.error = "invalid lease ID";
       return;
     }
-    auto id = static_cast<int64_t>(__builtin_bswap64(load_fixed<uint64_t>(key.data())));
+    const int64_t id = lease_of_record(key);
     Reader reader(payload);
     KeyspaceImpl::Lease& lease = impl.leases_[id];
     lease.ttl = unzigzag(reader.varint());

@@ -223,7 +223,7 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
 }
 
 uint64_t KeyspaceImpl::count_newest(const Interval& interval) const {
-  if (running_) return count_at(interval, revision_);
+  if (running_ && revision_ < tree_.newest()) return count_at(interval, revision_);
   if (interval.kind == Interval::Kind::kOne) {
     SlotId id = find(interval.from);
     return id != kNoSlot && !slots_[id].tombstone();

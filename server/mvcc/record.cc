@@ -86,6 +86,12 @@ void append_key_record(std::string& out, const KeyRecord& record) {
   store_key_record(out.data() + at, record);
 }
 
+uint32_t key_record_checksum(const KeyRecord& record) {
+  std::string bytes;
+  append_key_record(bytes, record);
+  return load_fixed<uint32_t>(bytes.data());
+}
+
 void append_side_record(std::string& out, const SideRecord& r) {
   size_t body = 2 + varint_size(r.position.applied) + varint_size(r.position.n) + 1 + lengthed_size(r.id) +
                 lengthed_size(r.payload);

@@ -65,6 +65,7 @@ enum class SideKind : uint8_t {
   kV2Node = 10,        // id: path
   kV2Event = 11,       // id: index
   kHistoryLimit = 16,  // id: key
+  kBatchFragment = 17,  // part of a batch that a standby has not received whole; id: its sequence number
 };
 
 struct SideRecord {
@@ -79,6 +80,7 @@ size_t key_record_size(const KeyRecord& record);
 // Writes key_record_size() bytes; returns the end.
 char* store_key_record(char* out, const KeyRecord& record);
 void append_key_record(std::string& out, const KeyRecord& record);
+uint32_t key_record_checksum(const KeyRecord& record);
 void append_side_record(std::string& out, const SideRecord& record);
 
 // Decode the record at the front of `in` and advance past it. kDataLoss when the bytes are damaged (CRC, lengths).

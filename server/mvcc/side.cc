@@ -50,6 +50,7 @@ auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
 
 void SideTable::set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position) {
   CHECK(!frozen_to_ || *frozen_to_ < position, "a metadata record must be newer than the last checkpoint");
+  if (observer_) observer_(kind, id);
   if (kind == queued_kind_) set_queued();
   Entries::value_type* known = recent(kind, id);
   bool fresh = false;
@@ -113,6 +114,7 @@ SideTable::Entries::value_type*& SideTable::recent_slot(std::string_view id) {
 }
 
 void SideTable::enqueue(SideKind kind, std::string id, std::string payload, SidePosition position) {
+  if (observer_) observer_(kind, id);
   if (kind != queued_kind_) set_queued();
   CHECK(queue_.empty() || queue_.back().first < id, "queued metadata IDs must increase");
   queued_kind_ = kind;
@@ -137,6 +139,7 @@ std::deque<SideTable::Queued>::const_iterator SideTable::queued_from(SideKind ki
 }
 
 bool SideTable::erase(SideKind kind, std::string_view id) {
+  if (observer_) observer_(kind, id);
   if (kind == queued_kind_ && !queue_.empty() && id >= queue_.front().first) {
     if (id == queue_.front().first) {
       queued_bytes_ -= queue_.front().second.payload.size();

@@ -57,6 +57,9 @@ class SideTable {
             const std::function<bool(std::string_view id, std::string_view payload)>& f) const;
   size_t size() const { return entries_.size() + queue_.size(); }
   const SideTotals& totals() const { return totals_; }
+  // The observer is called before a record is set or erased. It may also be called for a record that does not change.
+  using Observer = std::function<void(SideKind kind, std::string_view id)>;
+  void set_observer(Observer observer) { observer_ = std::move(observer); }
 
   void load(const SideRecord& record);
   // Moves out what changed and what died since the last freeze; the table counts as frozen from here on.
@@ -110,6 +113,7 @@ class SideTable {
   std::vector<SidePosition> dead_;
   std::optional<SidePosition> flushed_to_;  // the same before the last freeze
   SideTotals totals_;
+  Observer observer_;
 };
 
 }  // namespace fairlead::mvcc

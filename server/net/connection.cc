@@ -252,12 +252,14 @@ void Connection::abort(const Status& reason) {
 }
 
 void Connection::drain() {
-  if (state_ == State::kSniffing) {
-    abort(unavailable("server stopped"));
-  } else if (session_ && state_ == State::kSession) {
-    session_->drain();
-    mark_dirty();
-  }
+  if (state_ == State::kSniffing) return abort(unavailable("server stopped"));
+  drain_session();
+}
+
+void Connection::drain_session() {
+  if (!session_ || state_ != State::kSession) return;
+  session_->drain();
+  mark_dirty();
 }
 
 void Connection::sweep(io::Nanos now) {

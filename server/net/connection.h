@@ -28,6 +28,7 @@ class Connection final : public io::StreamHandler {
   void sweep(io::Nanos now);
   io::Nanos quiet_until() const;  // as Session's
   void drain();
+  void drain_session();
   void abort(const Status& reason);  // close now, without last words
   // Another protocol from here on. The session that was is destroyed at the end of the turn: it may be the caller.
   void replace_session(std::unique_ptr<Session> next);

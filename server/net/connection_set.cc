@@ -78,6 +78,10 @@ void ConnectionSet::drain() {
   for (size_t i = open_.size(); i > 0; --i) open_[i - 1]->drain();
 }
 
+void ConnectionSet::close_gracefully() {
+  for (size_t i = open_.size(); i > 0; --i) open_[i - 1]->drain_session();
+}
+
 void ConnectionSet::stop() {
   core_.draining = true;
   while (!open_.empty()) open_.back()->abort(unavailable("server stopped"));

@@ -21,6 +21,7 @@ class ConnectionSet {
   const std::vector<std::unique_ptr<Connection>>& open() const { return open_; }
   void end_turn();  // The owner calls this from its turn hook.
   void drain();
+  void close_gracefully();  // like drain(), but only for the sessions that exist now
   void stop();
 
  private:

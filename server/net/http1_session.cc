@@ -545,6 +545,7 @@ io::Nanos Http1Session::quiet_until() const {
 }
 
 void Http1Session::drain() {
+  keep_alive_ = false;
   if (!reply_ && request_since_ == 0) {
     close_ = true;
     connection_.mark_dirty();

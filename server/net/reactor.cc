@@ -59,6 +59,10 @@ void Reactor::drain() {
   to_thread([this](auto) { connections_->drain(); });
 }
 
+void Reactor::close_gracefully() {
+  to_thread([this](auto) { connections_->close_gracefully(); });
+}
+
 void Reactor::stop() {
   if (std::exchange(stopped_, true)) return;
   calls_.cancel_all(unavailable("server stopped"));

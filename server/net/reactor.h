@@ -61,6 +61,7 @@ class Reactor : public std::enable_shared_from_this<Reactor> {
   // Takes over a detached stream, from which `first` has been read.
   void adopt(std::shared_ptr<Link> link, std::unique_ptr<io::Stream> stream, std::string first);
   void drain();
+  void close_gracefully();
   // Cancels all requests and closes all connections before it returns. It must be called before the server is destroyed.
   void stop();
   // Runs `task` on the I/O thread while the event loop waits, then updates the server's statistics.

@@ -287,6 +287,12 @@ void Server::drain(std::function<void()> done) {
   impl_->core.ask_for_turn();
 }
 
+void Server::close_connections_gracefully() {
+  impl_->connections.close_gracefully();
+  for (const auto& reactor : impl_->core.reactors) reactor->close_gracefully();
+  impl_->core.ask_for_turn();
+}
+
 void Server::set_memory_guard(MemoryGuard* guard) { impl_->memory = guard; }
 
 void Server::stop() { impl_->stop(); }

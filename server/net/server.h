@@ -129,6 +129,8 @@ class Server {
   // finish; `done` runs when the last connection is closed. A caller that cannot wait for ever
   // calls stop().
   void drain(std::function<void()> done);
+  // Sends GOAWAY, and closes WebSockets and HTTP/1.1 connections after their responses. New ones are still accepted.
+  void close_connections_gracefully();
   // Ends every call with kUnavailable and closes everything now.
   void stop();
 

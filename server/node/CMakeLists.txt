@@ -4,6 +4,7 @@ fairlead_library(fairlead_node
   SOURCES lessor.cc log_writer.cc member_replacer.cc membership_changes.cc
   SOURCES memory_check.cc memory_monitor.cc space_monitor.cc stages.cc
   SOURCES node.cc
+  SOURCES change_feed.cc role_changes.cc
   SOURCES peer_calls.cc peer_gate.cc proposals.cc publisher.cc
   SOURCES range_stream.cc read_barrier.cc reads.cc recovery.cc removal.cc
   SOURCES repair.cc replica.cc roster.cc snapshot_install.cc snapshot_receiver.cc snapshot_senders.cc
@@ -13,7 +14,7 @@ if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster COLD_SOURCES cluster_for_test.cc DEPS peer_message_tap fairlead_node fairlead_io_sim)
 endif()
 fairlead_test(node_test
-  SOURCES group_commit_test.cc snapshot_catch_up_test.cc
+  SOURCES change_feed_test.cc group_commit_test.cc snapshot_catch_up_test.cc
   SOURCES snapshot_install_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc
     repair_test.cc space_test.cc stages_test.cc start_guard_test.cc v2_store_test.cc
   SOURCES auth_test.cc failover_test.cc memory_test.cc

@@ -24,15 +24,19 @@ bool Applier::yields_to_watchers() const {
 void Applier::apply_committed() {
   if (!has_work()) return;
   const io::Nanos began = replica_.now_precise();
-  size_t count = 0;
+  size_t count = 0, steps = 0;
   while (has_work() && !yields_to_watchers() && apply_entry(queue_.front().entries[offset_])) {
     hooks_.on_applied(effects_, began);
     effects_.result.reply = std::monostate();  // it may hold much memory
-    if (++offset_ == queue_.front().entries.size()) {
+    const bool finished = !std::holds_alternative<state::RevisionCopied>(effects_.change);
+    count += finished ? 1 : 0;
+    if (finished && ++offset_ == queue_.front().entries.size()) {
       queue_.pop_front();
       offset_ = 0;
     }
-    if (++count % kClockEveryEntries == 0 && replica_.now_precise() - began > kApplyTimePerIteration) {
+    // Checkpoints and compaction cannot run inside a standby's batch, so they get a chance after each one.
+    if ((finished && effects_.envelope.kind == state::kEntryBatch) ||
+        (++steps % kClockEveryEntries == 0 && replica_.now_precise() - began > kApplyTimePerIteration)) {
       replica_.schedule_iteration();
       break;
     }
@@ -49,6 +53,7 @@ bool Applier::apply_entry(const raft::Entry& entry) {
       fetch_missing();
       return false;
     case state::State::Progress::kUnfinished:
+      if (std::holds_alternative<state::RevisionCopied>(effects_.change)) return true;
       replica_.schedule_iteration();
       return false;
     case state::State::Progress::kApplied:

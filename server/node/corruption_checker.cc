@@ -56,6 +56,7 @@ void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payl
   Reader in(payload);
   auto revision = in.fixed<int64_t>();
   if (!in.ok()) return;
+  if (!hasher_.comparable()) return peer_calls_.reply(call, unavailable("the standby is catching up"), {});
   hasher_.hash_kv(PLANTED(kHashOfOtherRevision) ? 0 : revision,
                   [this, call](const Status& status, const HashReply& reply) {
                     peer_calls_.reply(call, status, status.is_ok() ? encode_hash(reply) : std::string());
@@ -65,6 +66,7 @@ void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payl
 // Compares at the leader's current revision. A follower that has not reached it is skipped until a later check.
 void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
   if (!replica_.raft->is_leader()) return on_finished();
+  if (!hasher_.comparable()) return on_finished();
   hasher_.hash_kv(0, [this, on_finished](const Status& status, const HashReply& local) {
     if (!status.is_ok()) return on_finished();
     request_hashes(local.kv.hash_revision, [this, on_finished, local](const std::vector<PeerHash>& peers) {
@@ -79,6 +81,7 @@ void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
 void CorruptionChecker::compact_check(std::function<void()> on_finished) {
   int64_t revision = replica_.keyspace().compact_revision();
   if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return on_finished();
+  if (!hasher_.comparable()) return on_finished();
   hasher_.hash_kv(revision, [this, on_finished, revision](const Status& status, const HashReply& local) {
     if (!status.is_ok()) return on_finished();
     request_hashes(revision, [this, on_finished, revision, local](const std::vector<PeerHash>& peers) {
@@ -105,6 +108,7 @@ void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> 
     });
     return;
   }
+  if (!hasher_.comparable()) return passed();
   hasher_.hash_kv(0, [this, passed](const Status& status, const HashReply& local) {
     if (replica_.stopping) return;
     if (!status.is_ok()) return replica_.fatal(status);

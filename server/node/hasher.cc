@@ -98,6 +98,12 @@ void Hasher::fail_waiting(const Status& reason) {
   for (auto& job : std::exchange(waiting_, {})) finish(*job, reason);
 }
 
+bool Hasher::comparable() const {
+  const state::Replication& replication = replica_.state().replication();
+  return replication.role != state::ClusterRole::kStandby ||
+         (replication.standby.consistent && !replica_.keyspace().applying());
+}
+
 uint32_t Hasher::metadata_hash() const { return static_cast<uint32_t>(replica_.keyspace().side().hash()); }
 
 }  // namespace fairlead::node

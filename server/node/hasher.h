@@ -28,6 +28,8 @@ class Hasher {
   // Revision 0 means the current revision. Returns etcd's errors for a compacted or future revision.
   void hash_kv(int64_t revision, HashDone done);
   uint32_t metadata_hash() const;  // covers the unversioned state: leases, alarms and users
+  // HashKV omits keys with keep-versions, which a standby learns only at consistent points. In between, members differ.
+  bool comparable() const;
 
   void serve_waiting();  // called once per loop iteration
   void fail_waiting(const Status& reason);

@@ -70,6 +70,7 @@ void Lessor::on_applied(const mvcc::Command& command, const mvcc::ApplyResult& r
 
 void Lessor::on_state_loaded() {
   clock_.clear();
+  if (!replica_.state().replication().primary()) return;
   clock_.set_checkpoint_interval(
       replica_.config.lease_checkpoint ? replica_.config.lease_checkpoint_interval / io::kMillisecond : 0);
   for (const mvcc::Keyspace::LeaseInfo& lease : replica_.keyspace().leases()) {
@@ -78,12 +79,21 @@ void Lessor::on_state_loaded() {
   }
 }
 
+// Only a primary cluster has lease timers.
+void Lessor::on_role_changed() {
+  clock_.demote();
+  on_state_loaded();
+}
+
 // A new leader starts its lease timers once an entry of its own term is applied. Only then has it seen all entries of
 // earlier leaders, especially renewals that cleared a lease checkpoint. Until then nothing expires and renewals wait.
 void Lessor::maybe_promote(const raft::SoftState& soft) {
   if (clock_.is_primary() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
   // The extension covers renewals that the previous leader may still answer: see keep_alive_on_leader().
-  clock_.promote(now_ms(), PLANTED(kLeaseNotExtended) ? 0 : replica_.config.election_timeout / io::kMillisecond);
+  // After a switchover, that leader may belong to the other cluster.
+  const int64_t extension = std::max(replica_.config.election_timeout / io::kMillisecond,
+                                     replica_.state().replication().source_election_timeout_ms);
+  clock_.promote(now_ms(), PLANTED(kLeaseNotExtended) ? 0 : extension);
 }
 
 void Lessor::tick() {
@@ -182,6 +192,8 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone resp
 void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone done) {
   barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, 0);
+    if (Status s = replica_.state().replication().check_primary(); !s.is_ok())
+      return PLANTED(kDemotedRenews) ? done(Status(), 2) : done(s, 0);
     if (replica_.now() - asked > replica_.config.election_timeout) return done(err_leader_changed(), 0);
     FAILPOINT(beforeCheckpointInLeaseRenew);
     mvcc::LeaseClock::Renewal renewal = clock_.renew(id, now_ms());
@@ -265,7 +277,7 @@ void Lessor::time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done) 
     LeaseTimeToLive out;
     out.id = id;
     if (std::optional<mvcc::Keyspace::LeaseInfo> lease = replica_.keyspace().lease(id)) {
-      out.ttl = clock_.remaining_ttl(id, now_ms());
+      out.ttl = replica_.state().replication().primary() ? clock_.remaining_ttl(id, now_ms()) : lease->ttl;
       out.granted_ttl = lease->ttl;
       if (keys) out.keys = replica_.keyspace().lease_keys(id);
     }
@@ -276,7 +288,9 @@ void Lessor::time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done) 
 void Lessor::list(const state::Caller& caller, ListDone done) {
   barrier_.wait([this, caller, done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, nullptr);
-    const std::vector<int64_t> ids = clock_.by_expiry();
+    std::vector<int64_t> ids = clock_.by_expiry();
+    if (!replica_.state().replication().primary())
+      for (const mvcc::Keyspace::LeaseInfo& lease : replica_.keyspace().leases()) ids.push_back(lease.id);
     const Status permitted = check_list(caller, ids);
     done(permitted, permitted.is_ok() ? &ids : nullptr);
   });

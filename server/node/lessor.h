@@ -44,6 +44,7 @@ class Lessor {
   void start();
   void on_applied(const mvcc::Command& command, const mvcc::ApplyResult& result);
   void on_state_loaded();
+  void on_role_changed();
   void maybe_promote(const raft::SoftState& soft);  // starts tracking expiry on a new leader
   void demote() { clock_.demote(); }
 

@@ -86,6 +86,16 @@ void Node::on_applied(const state::Effects& effects, io::Nanos batch_began) {
   if (const auto* command = std::get_if<mvcc::Command>(&effects.change)) {
     watches_.on_applied(effects.result);
     lessor_.on_applied(*command, effects.result);
+  } else if (std::holds_alternative<state::RevisionCopied>(effects.change)) {
+    return watches_.on_applied(effects.result);  // The entry is not finished.
+  } else if (const auto* copied = std::get_if<state::ReplicationApplied>(&effects.change)) {
+    if (roles_.on_state_changed()) {
+      lessor_.on_role_changed();
+      watches_.on_role_changed();
+    }
+    watches_.on_applied(effects.result);
+    if (copied->auth_changed) users_.on_state_loaded();
+    if (copied->v2_index_before != state().v2().index()) v2_.on_state_replaced(copied->v2_index_before);
   } else if (std::holds_alternative<state::V2Applied>(effects.change)) {
     v2_.on_applied(effects.v2);
   } else if (const auto* auth = std::get_if<state::AuthChange>(&effects.change)) {
@@ -195,6 +205,7 @@ void Node::tick() {
   histories_.tick();
   users_.tick();
   v2_.tick();
+  changes_.tick();
   leadership_.log_no_leader(now);
   schedule_tick();
 }
@@ -205,6 +216,7 @@ void Node::on_state_loaded() {
   users_.on_state_loaded();
   versions_.on_state_loaded();
   lessor_.on_state_loaded();
+  if (roles_.on_state_changed()) watches_.on_role_changed();
 }
 
 // The index is about to go. Reads that come from now on wait for the next state.
@@ -212,6 +224,7 @@ void Node::end_reads() {
   reads_.before_state_replaced();
   hasher_.fail_waiting(err_leader_changed());
   watches_.end_history_reads();
+  changes_.reset();
 }
 
 void Node::replace_state(state::State next) {
@@ -273,6 +286,8 @@ Node::Node(std::unique_ptr<Replica> replica)
                      .oldest_snapshot = [this] { return senders_.oldest_needed(space_.catch_up_log_bytes_max()); },
                      .on_written = [this] { finish_stop(); }}),
       space_(*replica_, proposals_, alarms_, checkpointer_, memory_),
+      roles_(*replica_, proposals_, space_),
+      changes_(*replica_, space_),
       users_(*replica_, proposals_, space_),
       lessor_(*replica_, proposals_, barrier_, peer_calls_, space_),
       hasher_(*replica_, checkpointer_),

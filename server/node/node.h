@@ -18,6 +18,7 @@
 
 #include "server/node/alarm_changes.h"
 #include "server/node/applier.h"
+#include "server/node/change_feed.h"
 #include "server/node/checkpointer.h"
 #include "server/node/corruption_checker.h"
 #include "server/node/hasher.h"
@@ -37,6 +38,7 @@
 #include "server/node/removal.h"
 #include "server/node/repair.h"
 #include "server/node/replica.h"
+#include "server/node/role_changes.h"
 #include "server/node/roster.h"
 #include "server/node/snapshot_install.h"
 #include "server/node/snapshot_receiver.h"
@@ -109,6 +111,8 @@ class Node {
   SpaceMonitor& space() { return space_; }
   MemoryMonitor& memory() { return memory_; }
   Hasher& hasher() { return hasher_; }
+  RoleChanges& roles() { return roles_; }
+  ChangeFeed& changes() { return changes_; }
 
   // For metrics, pages and the simulator.
   const Proposals& proposals() const { return proposals_; }
@@ -119,6 +123,8 @@ class Node {
   const VersionMonitor& versions() const { return versions_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const storage::Scrubber& scrubber() const { return scrubber_; }
+  const RoleChanges& roles() const { return roles_; }
+  const ChangeFeed& changes() const { return changes_; }
   const Roster& roster() const { return roster_; }
   const state::State& state() const { return replica_->state(); }
   const mvcc::Keyspace& keyspace() const { return state().keyspace(); }
@@ -181,6 +187,8 @@ class Node {
   AlarmChanges alarms_;
   Checkpointer checkpointer_;
   SpaceMonitor space_;
+  RoleChanges roles_;
+  ChangeFeed changes_;
   Users users_;
   Lessor lessor_;
   Hasher hasher_;

@@ -34,7 +34,7 @@ uint64_t Reads::open_range(const state::Caller& caller, Bytes owner, const mvcc:
   range_jobs_.emplace(job->id, job);
   auto start = [this, job](const Status& status) {
     if (job->over) return;
-    if (!status.is_ok()) return finish_range_job(job, status);
+    if (Status s = barrier_.check_role(status, job->request.serializable); !s.is_ok()) return finish_range_job(job, s);
     if (Status s = replica_.state().check_read(job->caller, job->request.key, job->request.range_end); !s.is_ok())
       return finish_range_job(job, s);
     if (job->request.count_only || job->request.range_end.empty()) return run_range(job);

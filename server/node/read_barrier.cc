@@ -29,6 +29,12 @@ void ReadBarrier::wait(Done ready) {
   new_reads_.push_back(std::move(ready));
 }
 
+Status ReadBarrier::check_role(const Status& waited, bool serializable) const {
+  if (!waited.is_ok() || PLANTED(kStandbyServesLinearizable)) return waited;
+  const state::Replication& replication = replica_.state().replication();
+  return serializable ? replication.check_readable() : replication.check_primary();
+}
+
 void ReadBarrier::authorize(std::function<Status()> check, Done done) {
   if (Status s = check(); s.is_ok()) return done(s);
   wait([check = std::move(check), done = std::move(done)](const Status& barrier) {

@@ -18,6 +18,8 @@ class ReadBarrier {
 
   // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
+  // Adds the check of the cluster's role to the result of a wait() for a client's read.
+  Status check_role(const Status& waited, bool serializable) const;
   // Runs the permission check `check`. If the check fails, it is repeated after a wait(), because this member may not
   // have applied a recent grant yet. `done` may run synchronously.
   void authorize(std::function<Status()> check, Done done);

@@ -108,7 +108,10 @@ void Reads::range_later(const state::Caller& caller, Bytes owner, const mvcc::Ra
   bool local = request.serializable && !replica_.install.switching;
   RangeCall* call = acquire_range_call();
   *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now()};
-  if (!local) return barrier_.wait([this, call](const Status& status) { serve_range(call, status); });
+  if (!local)
+    return barrier_.wait([this, call](const Status& status) {
+      serve_range(call, barrier_.check_role(status, call->request.serializable));
+    });
   replica_.stopping ? finish_range_job(job_of(call), err_stopped()) : start_range(job_of(call));
 }
 
@@ -280,7 +283,8 @@ void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest 
   if (local) {
     return replica_.stopping ? finish_txn(std::move(job), err_stopped(), nullptr) : run_txn(std::move(job));
   }
-  barrier_.wait([this, job = std::move(job)](const Status& status) {
+  barrier_.wait([this, job = std::move(job)](const Status& waited) {
+    const Status status = barrier_.check_role(waited, mvcc::is_serializable(job->request));
     status.is_ok() ? run_txn(job) : finish_txn(job, status, nullptr);
   });
 }

@@ -143,8 +143,9 @@ void Repair::log_no_source() {
 }
 
 bool Repair::accepts(Index applied) const {
-  return source_.value != 0 && (applied >= replica_.state().applied() || PLANTED(kRepairGoesBack)) &&
-         !replica_.raft->is_leader();
+  // Clients may have seen the first revisions of a standby's unfinished batch.
+  const Index seen = replica_.state().applied() + (replica_.keyspace().applying() ? 1 : 0);
+  return source_.value != 0 && (applied >= seen || PLANTED(kRepairGoesBack)) && !replica_.raft->is_leader();
 }
 
 // Pauses applying and requests again, so that the next snapshot is not older than the local state.

@@ -45,7 +45,8 @@ void SpaceMonitor::start() {
 
 void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
   const uint64_t cost = state::quota_cost(command);
-  if (cost > 0 && (free_space_.low() || exceeded_by(cost))) return refuse(std::move(done));
+  if (cost > 0 && (free_space_.low() || exceeded_by(cost)) && replica_.state().replication().primary())
+    return refuse(std::move(done));
   proposals_.propose_command(caller, command, OnFollower::kForward, std::move(done));
 }
 
@@ -58,6 +59,11 @@ uint64_t SpaceMonitor::quota_bytes() const {
 bool SpaceMonitor::exceeded_by(uint64_t cost) const {
   return memory_full() ||
          (replica_.config.quota_bytes >= 0 && state::quota_usage(replica_.keyspace()) + cost >= quota_bytes());
+}
+
+bool SpaceMonitor::nearly_full() const {
+  return free_space_.low() || (free_space_.known() && free_space_.tight(disk_usage())) ||
+         exceeded_by(quota_bytes() / 5) || memory_.data().total() >= memory_.data_max() / 5 * 4;
 }
 
 void SpaceMonitor::log_cause() const {
@@ -219,6 +225,7 @@ void SpaceMonitor::purge_tombstones() {
   const state::State& state = replica_.state();
   const mvcc::Keyspace& keyspace = state.keyspace();
   if (state.feature_level() < state::kLevelMemory || !state.alarms().any(state::AlarmType::kNoSpace)) return;
+  if (!state.replication().primary()) return;
   if (keyspace.compact_revision() != keyspace.revision() || keyspace.compaction_pending() || purge_proposed_) return;
   const mvcc::KeyspaceStats index = keyspace.stats();
   const uint64_t tombstones = index.keys_indexed - index.keys;

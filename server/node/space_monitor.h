@@ -26,6 +26,7 @@ class SpaceMonitor {
   // Proposes a client's command if there is space for it.
   void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
   bool exceeded_by(uint64_t cost) const;  // whether `cost` more bytes would exceed the quota or the memory limit
+  bool nearly_full() const;               // whether the disk is short, or 80% of the quota or memory is used
   void refuse(ApplyDone done);            // fails a write with "database space exceeded"
   uint64_t quota_bytes() const;  // 0 means no quota
   Status check_free_space(uint64_t bytes) const;

@@ -62,6 +62,10 @@ void Watches::schedule_progress() {
   });
 }
 
+void Watches::on_role_changed() {
+  for (const auto& [stream, sink] : sinks_) sink->on_role_changed();
+}
+
 void Watches::before_state_replaced(const state::State& next) {
   replica_.stats.watchers_continued += hub_.stats().watchers;
   hub_.continue_on(&next.keyspace());

@@ -20,6 +20,7 @@ class WatchSink {
  public:
   virtual ~WatchSink() = default;
   virtual void on_batch(const mvcc::WatchBatch& batch) = 0;
+  virtual void on_role_changed() {}  // of the cluster; it must not close a stream synchronously
 };
 
 class Watches {
@@ -40,6 +41,7 @@ class Watches {
 
   void schedule_progress();  // starts the timer for periodic progress notifications
   void on_applied(const mvcc::ApplyResult& result) { hub_.applied(result); }
+  void on_role_changed();
   void read_history();  // called once per loop iteration
   void deliver();       // called once per loop iteration
   void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }  // in bytes

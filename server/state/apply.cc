@@ -121,6 +121,12 @@ State::Progress State::apply_proposal(const raft::Entry& entry, const mvcc::Cold
     case kEntryPurge:
       apply_purge(entry.index, out);
       break;
+    case kEntryRole:
+      apply_role_change(entry.index, out);
+      break;
+    case kEntryBatch:
+      if (apply_batch(entry.index, keys_max, out) != Progress::kApplied) return Progress::kUnfinished;
+      break;
     case kEntryProbe:
       break;
     default:
@@ -144,6 +150,7 @@ State::Progress State::apply_command(Index index, const mvcc::ColdRecords& cold,
   out.operation = static_cast<Operation>(command->index());
   if (!keyspace_->applying()) {
     Status refused = alarms_.refuses(*command, corrupt_cluster(alarms_, members(), feature_level_));
+    if (!replication_.primary() && !PLANTED(kRoleNotCheckedAtApply)) refused = replication_.rejection();
     if (refused.is_ok() && who == kUser && auth_.enabled() && !PLANTED(kRightsIgnored))
       refused = auth_.check(user, *command, *keyspace_);
     const mvcc::ReadScope scope = mvcc::read_scope(*command);
@@ -204,6 +211,7 @@ void State::limit_reads(mvcc::Command& command, mvcc::ReadScope scope, const mvc
 // A compaction keeps the tombstones of its own revision for watchers, and under NOSPACE no put can add a later one.
 void State::apply_purge(Index index, Effects& out) {
   const auto revision = Reader(out.envelope.payload).fixed<int64_t>();
+  if (!replication_.primary()) return;
   if (revision != keyspace_->revision() || revision != keyspace_->compact_revision()) return;
   keyspace_->skip_revision();
   keyspace_->apply(out.change.emplace<mvcc::Command>(mvcc::CompactRequest{keyspace_->revision()}), index, {},
@@ -256,7 +264,8 @@ void State::apply_auth(Index index, Effects& out) {
   const Identity user = read_caller(in);
   Result<AuthChange> change = decode_auth_change(in.rest());
   CHECK(in.ok() && change.is_ok(), "a committed change of users and roles is malformed");
-  out.result.status = auth_.apply(user, *change, index, keyspace_->side());
+  if (change->kind != AuthChange::Kind::kToken) out.result.status = replication_.check_primary();
+  if (out.result.status.is_ok()) out.result.status = auth_.apply(user, *change, index, keyspace_->side());
   if (out.result.status.is_ok()) out.change = *std::move(change);
 }
 
@@ -288,7 +297,9 @@ void State::apply_v2(Index index, Effects& out) {
   CHECK(command, "a committed v2 command is malformed");
   const bool adds = command->method == v2::Method::kPost ||
                     (command->method == v2::Method::kPut && (!command->refresh || command->prev_exist == false));
-  if (corrupt_cluster(alarms_, members(), feature_level_)) {
+  if (!replication_.primary() && command->method != v2::Method::kHash) {
+    out.result.status = replication_.rejection();
+  } else if (corrupt_cluster(alarms_, members(), feature_level_)) {
     out.result.status = err_corrupt();
   } else if (adds && alarms_.any(AlarmType::kNoSpace)) {
     out.result.status = err_no_space();

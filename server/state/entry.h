@@ -33,6 +33,8 @@ enum EntryKind : uint8_t {
   kEntryV2 = 12,            // payload: v2::encode_command. Level 3
   kEntryMemory = 13,        // payload: u64 bytes of memory that the proposer has. Level 5
   kEntryPurge = 14,         // frees the keys that a compacted revision deleted; payload: i64 revision. Level 5
+  kEntryRole = 15,          // payload: encode_role_change. Level 7
+  kEntryBatch = 16,         // payload: encode_batch_entry. Level 7
 };
 
 struct Envelope {

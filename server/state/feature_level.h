@@ -25,7 +25,8 @@ constexpr uint32_t kLevelKeep = 4;      // puts that keep only the last N versio
 // ignore_value. Also, tombstones can be purged while the NOSPACE alarm is active.
 constexpr uint32_t kLevelMemory = 5;
 constexpr uint32_t kLevelCompression = 6;  // Data files, which are also sent as snapshots, may be compressed with zstd.
-constexpr uint32_t kLevelNewest = kLevelCompression;
+constexpr uint32_t kLevelReplication = 7;  // the change stream, and the standby and demoted roles
+constexpr uint32_t kLevelNewest = kLevelReplication;
 
 // The payload of the log entry that raises the level.
 inline std::string encode_feature_level(uint32_t level) {

@@ -12,12 +12,13 @@ DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals&
   constexpr uint64_t kDeadNodeBytes = 96;
   // A short permission is far larger in memory than in its record.
   constexpr uint64_t kRoleExpansion = 10, kUserExpansion = 3;
+  constexpr uint64_t kFragmentExpansion = 4;  // Fragments are joined and decoded when the last one arrives.
   const auto bytes_of = [&](Kind kind, uint64_t overhead, uint64_t id_copies, uint64_t payload_copies) {
     const mvcc::SideTotals::Total& total = metadata.of(kind);
     return total.records * overhead + total.id_bytes * id_copies + total.payload_bytes * payload_copies;
   };
   return {.keys = index.bytes_index - index.bytes_history + index.bytes_keys + bytes_of(Kind::kHistoryLimit, 400, 2, 1),
-          .revisions = index.bytes_history,
+          .revisions = index.bytes_history + bytes_of(Kind::kBatchFragment, 0, 0, kFragmentExpansion),
           .leases = bytes_of(Kind::kLease, kLeaseMemoryBytes, 0, 0),
           .auth = bytes_of(Kind::kUser, 450, 3, 2) + bytes_of(Kind::kRole, 320, 2, 2),
           .v2 = bytes_of(Kind::kV2Node, 240, 2, 1) + bytes_of(Kind::kV2Event, 160, 1, 1),

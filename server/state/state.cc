@@ -24,6 +24,9 @@ Result<State> State::load(std::unique_ptr<mvcc::Keyspace> keyspace, const Metada
     RETURN_IF_ERROR(state.terms_.load(*record));
   if (const std::string* record = records.find(mvcc::SideKind::kNode, kMemoryRecordId))
     RETURN_IF_ERROR(state.memory_.load(*record));
+  if (const std::string* record = records.find(mvcc::SideKind::kNode, kReplicationRecordId)) {
+    ASSIGN_OR_RETURN(state.replication_, decode_replication(*record));
+  }
   RETURN_IF_ERROR(state.v2_.load(*keyspace));
   state.keyspace_ = std::move(keyspace);
   return state;

@@ -13,16 +13,19 @@
 #include <variant>
 #include <vector>
 
+#include "server/mvcc/copier.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/request_cost.h"
 #include "server/raft/types.h"
 #include "server/state/alarm.h"
 #include "server/state/auth.h"
+#include "server/state/batch.h"
 #include "server/state/caller.h"
 #include "server/state/entry.h"
 #include "server/state/feature_level.h"
 #include "server/state/member_change.h"
 #include "server/state/memory.h"
+#include "server/state/replication.h"
 #include "server/state/term_history.h"
 #include "server/state/v2_tree.h"
 #include "server/state/version.h"
@@ -43,6 +46,11 @@ struct VersionChanged {
 };
 struct FeatureLevelRaised {};
 struct V2Applied {};  // the details are in Effects::v2
+struct RevisionCopied {};  // with kUnfinished: Effects::result has the events of one revision of a batch
+struct ReplicationApplied {  // a role change, or the end of a batch
+  bool auth_changed = false;
+  uint64_t v2_index_before = 0;
+};
 
 // The result of applying an entry. One object is reused for all entries. Its string_views point into the entry.
 struct Effects {
@@ -52,7 +60,7 @@ struct Effects {
   mvcc::ApplyResult result;  // only the status is valid unless the entry is a command
   // Holds the command that the keyspace executed, even if it failed, or another kind of change.
   std::variant<std::monostate, mvcc::Command, AuthChange, AlarmCommand, Member, MemberChange, VersionChanged,
-               FeatureLevelRaised, V2Applied>
+               FeatureLevelRaised, V2Applied, RevisionCopied, ReplicationApplied>
       change;
   v2::Outcome v2;
   std::vector<mvcc::Position> missing;  // with kNeedsRecords, the revisions of the records to read from disk
@@ -93,6 +101,9 @@ class State {
   uint32_t feature_level() const { return feature_level_; }  // the formats that all members can read
   const MemberMemory& member_memory() const { return memory_; }
   const TermHistory& terms() const { return terms_; }
+  const Replication& replication() const { return replication_; }
+  Result<Replication> replication_after(const RoleChange& change) const;
+  uint64_t copied_metadata_hash() const;  // equal on a source and its standby at a consistent point
 
   const MemberMap& members() const { return cluster_.members; }
   // Returns the applied configuration. Raft may already be using the next one.
@@ -114,6 +125,16 @@ class State {
   Identity identity(const Caller& caller) const;
 
  private:
+  struct RunningBatch {
+    std::unique_ptr<std::string> joined;  // owns the bytes of a batch that came in fragments
+    Batch batch;
+    std::vector<mvcc::KeyRecord> records;
+    std::span<const mvcc::KeyRecord> rest;
+    MetadataChanges metadata;
+    int64_t revision_before;
+    mvcc::Copier copier;
+  };
+
   bool is_repeated(const Envelope& envelope) const;
   Progress apply_proposal(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
   Progress apply_command(Index index, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
@@ -133,6 +154,14 @@ class State {
   void apply_term(const raft::Entry& entry, const Envelope& envelope);
   Status check_fresh(const Caller& caller) const;  // rejects a JWT from another auth revision
 
+  // apply_replication.cc
+  void apply_role_change(Index index, Effects& out);
+  Progress apply_batch(Index index, size_t keys_max, Effects& out);
+  Status accept_batch(Index index, const BatchEntry& entry);
+  bool copy_record(mvcc::Copier& copier, mvcc::SideKind kind, std::string_view id,
+                   std::optional<std::string_view> payload);
+  void finish_copy(mvcc::Copier& copier, const MetadataChanges& changes, Effects& out);
+
   Index applied_;
   Term applied_term_;
   std::unique_ptr<mvcc::Keyspace> keyspace_;  // keeps its address when the State is moved
@@ -145,6 +174,8 @@ class State {
   TermHistory terms_;
   v2::Tree v2_;
   MemberMemory memory_;
+  Replication replication_;
+  std::unique_ptr<RunningBatch> running_batch_;
   mvcc::CompareScan compares_;  // how far a Txn's compares were evaluated before kNeedsRecords
 };
 

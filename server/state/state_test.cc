@@ -32,6 +32,7 @@ class Copy {
       ++steps[progress];
       if (progress == State::Progress::kApplied) return effects_;
       EXPECT_LT(state.applied(), entry_.index);
+      if (between_steps) between_steps();
       if (progress != State::Progress::kNeedsRecords) continue;
       if (effects_.drop_records) cold.clear();
       disk_.fetch(effects_.missing, cold);
@@ -50,6 +51,7 @@ class Copy {
   }
 
   State state;
+  std::function<void()> between_steps;
   size_t most_records = 0;  // in memory at once
   std::map<State::Progress, int> steps;
 
@@ -258,6 +260,64 @@ TEST(State, TheFeatureLevelOnlyRisesAndKeepsOlderProgramsOut) {
   EXPECT_TRUE(copy.state.check_feature_level(2, "data").is_ok());
   EXPECT_EQ(copy.state.check_feature_level(1, "data").code(), Code::kFailedPrecondition);
   EXPECT_FALSE(decode_feature_level("abc"));
+}
+
+struct Standby : ::testing::Test {
+  void SetUp() override {
+    const RoleChange follow{.action = RoleChange::Action::kFollow, .id = 7, .timelines = {{1}}};
+    ASSERT_EQ(copy.apply(entry(++request, kEntryRole, encode_role_change(follow))).result.status, Status());
+  }
+  Status send(std::string_view bytes, bool more = false) {
+    const BatchEntry part{7, copy.state.replication().standby.sequence, more, 0, 0, bytes};
+    return copy.apply(entry(++request, kEntryBatch, encode_batch_entry(part))).result.status;
+  }
+  static std::string record(mvcc::Position position, std::string_view key, int64_t lease = 0) {
+    std::string out;
+    mvcc::append_key_record(out, {position, 0, position.main, 1, lease, key, "value"});
+    return out;
+  }
+  Copy copy{1};
+  uint64_t request = 0;
+};
+
+TEST_F(Standby, ReadersSeeWholeRevisionsOfABatch) {
+  std::vector<uint64_t> counts;
+  copy.between_steps = [&] { counts.push_back(copy.state.keyspace().count("a", "z")); };
+  const std::string records = record({2, 0}, "a") + record({2, 1}, "b") + record({5, 0}, "c");
+  EXPECT_EQ(send(encode_batch({.revision = 9, .records = records})), Status());
+  EXPECT_EQ(counts, (std::vector<uint64_t>{0, 2, 3}));
+  EXPECT_EQ(copy.state.keyspace().revision(), 9);
+}
+
+TEST_F(Standby, FragmentsSurviveARestart) {
+  const std::string batch = encode_batch({.revision = 2, .records = record({2, 0}, "a", 42)});
+  EXPECT_EQ(send(batch.substr(0, 25), true), Status());
+  copy.restart();
+  EXPECT_EQ(copy.state.keyspace().revision(), 1);
+  EXPECT_EQ(send(batch.substr(25)), Status());
+  EXPECT_EQ(copy.state.keyspace().leases().at(0).ttl, mvcc::kUnknownLeaseTtl);
+}
+
+TEST_F(Standby, AFullCopyOfTheMetadataRemovesLeasesThatOnlyItsRecordsName) {
+  const std::string records = record({2, 0}, "a", 42) + record({3, 0}, "a");
+  EXPECT_EQ(send(encode_batch({.revision = 3, .replaced_kinds = kAllMetadataKinds, .records = records})), Status());
+  EXPECT_TRUE(copy.state.keyspace().leases().empty());
+}
+
+TEST_F(Standby, AnInvalidBatchChangesNothing) {
+  const std::string good = record({2, 0}, "a");
+  std::vector<std::string> batches = {"", encode_batch({.revision = 0}), encode_batch({.compact_revision = 2})};
+  for (const std::string& bad : {good, record({3, 0}, "b"), record({2, 1}, ""), good.substr(1)})
+    batches.push_back(encode_batch({.revision = 2, .records = good + bad}));
+  using Kind = mvcc::SideKind;
+  for (const Kind kind : {Kind::kAlarm, Kind::kLease, Kind::kAuth, Kind::kUser, Kind::kV2Node, Kind::kV2Event}) {
+    std::string metadata;
+    append_metadata(metadata, kind, "/1/no/parent", v2::encode_node({.created_index = 1, .modified_index = 1}));
+    batches.push_back(encode_batch({.revision = 2, .records = good, .metadata = metadata}));
+  }
+  const uint64_t before = copy.state.keyspace().state_hash();
+  for (const std::string& batch : batches) EXPECT_EQ(send(batch).code(), Code::kInvalidArgument);
+  EXPECT_EQ(copy.state.keyspace().state_hash(), before);
 }
 
 }  // namespace

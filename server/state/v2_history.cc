@@ -19,25 +19,31 @@ bool concerns(const Event& event, std::string_view path, bool recursive) {
 
 }  // namespace
 
-Status History::load(const mvcc::SideTable& records) {
+History::Records History::records_of(const mvcc::SideTable& table) {
+  Records records;
+  table.for_each(mvcc::SideKind::kV2Event, [&](auto id, auto payload) { records.emplace(id, payload); });
+  return records;
+}
+
+Status History::load(const Records& records) {
   *this = {};
   bool valid = true;
-  records.scan(mvcc::SideKind::kV2Event, {}, [&](std::string_view id, std::string_view payload) {
+  for (auto it = records.begin(); valid && it != records.end(); ++it) {
+    const auto& [id, payload] = *it;
     if (id == kIndexRecordId) {
       Reader in(payload);
       index_ = in.varint();
       valid = in.ok() && in.at_end() && index_ >= kFirstIndex;
-      return valid;
+      continue;
     }
     const std::optional<Event> event = decode_event(payload);
     valid = event && id == event_record_id(event->index()) && is_valid_path(event->node.path) &&
             (sizes_.empty() ? event->index() > kFirstIndex : event->index() == index_ + 1);
-    if (!valid) return false;
+    if (!event || !valid) break;
     index_ = event->index();
     sizes_.push_back(payload.size());
     bytes_ += payload.size();
-    return true;
-  });
+  }
   return valid ? Status() : data_loss("the v2 history is malformed after index " + std::to_string(index_));
 }
 

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string_view>
 
@@ -22,7 +23,9 @@ constexpr uint64_t kFirstIndex = 1;
 
 class History {
  public:
-  Status load(const mvcc::SideTable& records);
+  using Records = std::map<std::string_view, std::string_view>;  // payloads by ID
+  static Records records_of(const mvcc::SideTable& table);
+  Status load(const Records& records);
   // Stores `record`, the next encoded event. `position` identifies the write by the index of its Raft entry and its
   // sequence number within that entry.
   void add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position);

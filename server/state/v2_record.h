@@ -69,7 +69,7 @@ std::string event_record_id(uint64_t index);
 std::string encode_event(const Event& event);
 std::optional<Event> decode_event(std::string_view payload);
 
-// The (empty) ID of a kV2Event record that holds just the v2 index, as a varint. Only an import from etcd writes it.
+// The (empty) ID of a kV2Event record that holds just the v2 index, as a varint. Imports and bumps write it.
 constexpr std::string_view kIndexRecordId;
 
 }  // namespace fairlead::state::v2

@@ -76,7 +76,7 @@ std::string in_order_path(std::string_view directory, uint64_t index) {
 Status Tree::load(mvcc::Keyspace& keyspace) {
   *this = {};
   keyspace_ = &keyspace;
-  RETURN_IF_ERROR(history_.load(keyspace.side()));
+  RETURN_IF_ERROR(reload_history());
   Status status;
   keyspace.side().scan(kKind, {}, [&](std::string_view path, std::string_view payload) {
     const std::optional<Node> node = decode_node(path, payload);
@@ -300,6 +300,11 @@ void Tree::write_node(const Node& node) {
   discount(node.path);
   count(node, payload);
   keyspace_->side().set(kKind, node.path, payload, next_position());
+}
+
+void Tree::copy_node(std::string_view path, std::optional<std::string_view> payload, mvcc::SidePosition position) {
+  position_ = position;
+  payload ? write_node(trusted_node(path, *payload)) : erase_node(path);
 }
 
 void Tree::erase_node(std::string_view path) {

@@ -31,6 +31,9 @@ class Tree {
   Status load(mvcc::Keyspace& keyspace);
   // `entry` is the command's log index. A command that fails changes nothing.
   void apply(const Command& command, Index entry, Outcome& out);
+  // A standby copies validated records instead of applying commands. A missing payload deletes the node.
+  void copy_node(std::string_view path, std::optional<std::string_view> payload, mvcc::SidePosition position);
+  Status reload_history() { return history_.load(History::records_of(keyspace_->side())); }
 
   std::optional<Node> find(std::string_view path) const;
   Error why_missing(std::string_view path) const;  // the error for a path that find() did not find
