@@ -8,6 +8,7 @@
 #include "base/x509_issuer.h"
 #include "ctl/cli/exit.h"
 #include "ctl/doctor/verbs.h"
+#include "ctl/replication/verbs.h"
 #include "ctl/snapshot/backups.h"
 #include "ctl/snapshot/verbs.h"
 #include "ctl/v2/import.h"
@@ -105,6 +106,8 @@ void add_both(Command& root) {
   v2::add_import_verb(root);
   root.child("role")->alias("r").alias("ro").alias("rol");  // beginnings that rollback would make ambiguous
   add_rollback_verb(root);
+  root.child("put")->alias("p");  // promote would make it ambiguous
+  add_replication_verbs(root);
   add_hashkv_verb(root, add_timeout);
   add_migrate_verb(root, add_timeout);
   root.child("version")->run_with([](Context&) {

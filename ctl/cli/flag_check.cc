@@ -23,7 +23,8 @@ bool must_not_be_empty(const Context& context, const std::string& flag) {
   if (flag == "prefix") return verb.parent() != nullptr && verb.parent()->name() == "check";
   if (flag == "dest-prefix") return has_value(context, "prefix") && !has_value(context, "no-dest-prefix");
   if (flag == "discovery-srv") return !has_value(context, "endpoints") && getenv("ETCDCTL_ENDPOINTS") == nullptr;
-  return kAlways.contains(flag);
+  return kAlways.contains(flag) || ((verb.name() == "replicate" || verb.name() == "switchover") &&
+                                    (flag.starts_with("from") || flag.starts_with("to-")));
 }
 
 void check_if_empty(const Context& context, const Flag& flag) {
@@ -69,6 +70,11 @@ void check_ignored_flags(const Context& context) {
   if (has_value(context, "endpoints"))
     check_tls({"cacert", "cert", "ca-file", "cert-file", "insecure-skip-tls-verify"}, context.list("endpoints"));
   check_tls({"dest-cacert", "dest-cert"}, context.args());
+  if (context.command().find("from-cacert") == nullptr) return;
+  check_tls({"from-cacert", "from-cert"}, context.list("from"));
+  check_tls({"to-cacert", "to-cert"}, context.list("to"));
+  for (const char* flag : {"endpoints", "discovery-srv"})
+    if (has_value(context, flag)) fprintf(stderr, "Warning: --%s has no effect with --from and --to\n", flag);
 }
 
 }  // namespace fairlead::ctl

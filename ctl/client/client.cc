@@ -151,8 +151,11 @@ bool is_connection_failure(const grpc::Status& status) {
 
 bool is_learner_error(const grpc::Status& status) { return is_etcd_error(status, "rpc not supported for learner"); }
 
+bool is_role_error(const grpc::Status& status) { return status.error_message().starts_with("fairlead: this cluster "); }
+
+// When etcd shuts down, it ends the streams of its TLS port without a status.
 bool is_transient(const grpc::Status& status) {
-  return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
+  return status.error_code() == grpc::StatusCode::UNAVAILABLE || status.error_message() == "No status received" ||
          status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
 }
 
@@ -354,6 +357,7 @@ void Client::explain_retry(const grpc::Status& status) {
 }
 
 const grpc::Status& Client::noted(const grpc::Status& status) {
+  if (is_role_error(status)) return status;
   if (is_transient(status) || status.error_message().starts_with("unknown service etcdserverpb."))
     record_outage(asked());
   return status;
@@ -437,7 +441,7 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
       continue;
     }
     renewed = false;
-    if (is_learner_error(status)) {
+    if (is_learner_error(status) || (is_role_error(status) && !policy.fail_over)) {
       learners.insert(at);
       if (learners.size() == channels_.size()) return status;
       avoid(channel);

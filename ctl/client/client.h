@@ -4,7 +4,7 @@
 // the deadline. A write is tried again only when it was surely not applied: when gRPC never found a connection to send
 // it on. Of one that was sent nobody knows what became, whatever the error says (clientv3's rule: at most once).
 //
-// A call that a learner rejects goes to another endpoint, and one with an expired token is repeated with a new one.
+// A call that a learner or a standby rejects goes to another endpoint. One with an expired token gets a new token.
 //
 // Threads: any, also at the same time.
 #pragma once
@@ -68,6 +68,7 @@ std::string short_error(const grpc::Status& status);
 bool is_unknown_name(const grpc::Status& status);  // the host has no address
 bool is_connection_failure(const grpc::Status& status);
 bool is_learner_error(const grpc::Status& status);
+bool is_role_error(const grpc::Status& status);  // The cluster is a standby or demoted, and did not apply the request.
 bool is_transient(const grpc::Status& status);  // a timeout, or an unavailable member
 
 // A channel to one endpoint, with TLS as the options and the endpoint's scheme say. With `own_connection` it shares no

@@ -116,7 +116,8 @@ Metrics::Histogram Metrics::Histogram::since(const Histogram& earlier) const {
   return h;
 }
 
-http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls, std::chrono::nanoseconds timeout) {
+http::Response http_get(const std::string& endpoint, const std::string& path, const TlsOptions& tls,
+                        std::chrono::nanoseconds timeout) {
   const Address address = parse_address(endpoint, wants_tls(tls));
   const std::string host = address.unix_path.empty() ? address.text() : "localhost";
   http::Client client({.ca = {.file = tls.cacert},
@@ -124,7 +125,7 @@ http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls,
                        .key = {.file = tls.key},
                        .server_name = tls.server_name,
                        .skip_verify = tls.skip_verify});
-  return client.send({.url = (address.secure ? "https://" : "http://") + host + "/metrics",
+  return client.send({.url = (address.secure ? "https://" : "http://") + host + path,
                       .unix_socket = address.unix_path,
                       .deadline = http::Clock::now() + timeout});
 }

@@ -45,7 +45,11 @@ class Metrics {
   std::map<std::string, std::vector<Sample>> samples_;
 };
 
-// Sends GET /metrics to an endpoint.
-http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls, std::chrono::nanoseconds timeout);
+http::Response http_get(const std::string& endpoint, const std::string& path, const TlsOptions& tls,
+                        std::chrono::nanoseconds timeout);
+inline http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls,
+                                    std::chrono::nanoseconds timeout) {
+  return http_get(endpoint, "/metrics", tls, timeout);
+}
 
 }  // namespace fairlead::ctl

@@ -7,6 +7,7 @@
 
 #include "base/units.h"
 #include "ctl/cli/go_format.h"
+#include "ctl/doctor/replication.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -297,6 +298,7 @@ Findings judge_service(const Survey& s, const Limits& limits) {
   judge_quorum(s, out);
   judge_leader(s, out);
   judge_reads(s, out);
+  check_replication(s, out);
   judge_alarms(s, out);
   judge_damage(s, out);
   judge_quota(s, out);

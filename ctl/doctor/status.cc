@@ -10,6 +10,7 @@
 #include "ctl/cli/print.h"
 #include "ctl/client/client.h"
 #include "ctl/doctor/findings.h"
+#include "ctl/doctor/replication.h"
 #include "ctl/doctor/screen.h"
 #include "ctl/doctor/verbs.h"
 
@@ -71,6 +72,7 @@ void print_screen(const Survey& s, const Findings& findings) {
              static_cast<long long>(leader->status.header().revision()));
     printf("\n");
   }
+  if (const auto replication = replication_of(s)) printf("Replication: %s\n", replication->text().c_str());
   if (s.list_may_be_old)
     printf("(The member list may be stale because the linearizable request failed: %s)\n", s.list_error.c_str());
   std::vector<std::vector<std::string>> rows;
@@ -117,6 +119,13 @@ void print_json(const Survey& s, const Findings& findings) {
               {"leader", leader ? leader->name() : ""},
               {"findings", findings_json(findings, Level::kWarn)},
               {"members", members}};
+  if (const auto r = replication_of(s)) {
+    out["replication"] = {{"role", r->role},
+                          {"timeline", r->timeline},
+                          {"seeding", r->seeding},
+                          {"lagRevisions", r->lag_revisions},
+                          {"lagSeconds", r->lag_seconds}};
+  }
   printf("%s\n", out.dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
 }
 

@@ -223,7 +223,8 @@ class Surveyor {
                               ? grpc::Status()
                               : ask<pb::KV>(v.endpoint, &pb::KV::Stub::Range, request, &reply, long_nanos());
     // Who may not read this key has asked the quorum all the same.
-    if (!status.ok() && !is_etcd_error(status, "permission denied")) v.read_error = short_error(status);
+    if (!status.ok() && !is_etcd_error(status, "permission denied") && !is_role_error(status))
+      v.read_error = short_error(status);
     if (v.status.islearner()) return;
     pb::AlarmResponse alarms;
     // They too are asked through the quorum: who has waited for it in vain need not wait as long again.

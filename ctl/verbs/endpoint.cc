@@ -55,7 +55,7 @@ EndpointHealth health_of(ClientOptions options, const std::string& endpoint) {
   pb::RangeResponse response;
   grpc::Status status = client.call<pb::KV>(&pb::KV::Stub::Range, request, &response, true);
   h.took = format_duration(nanos_since(begin));
-  h.health = status.ok() || is_etcd_error(status, "permission denied");
+  h.health = status.ok() || is_etcd_error(status, "permission denied") || is_role_error(status);
   if (!h.health) {
     h.error = error_text(status);
     return h;

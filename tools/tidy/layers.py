@@ -14,7 +14,7 @@ import sys
 RAFT, MVCC, IO, NET = "server/raft", "server/mvcc", "server/io", "server/net"
 STORAGE, PEER, API, NODE = "server/storage", "server/peer", "server/api", "server/node"
 DISCOVERY = "server/discovery"
-BOLT, IMPORT = "server/bolt", "server/import"
+BOLT, IMPORT, REPLICATOR = "server/bolt", "server/import", "server/replicator"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
@@ -54,6 +54,7 @@ LAYERS = {
     PEER: [IO, STATE, RAFT],
     NODE: [PEER, STORAGE, IDENTITY, IO, STATE, RAFT, MVCC],
     IMPORT: [PEER, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
+    REPLICATOR: [STATE, MVCC, "proto"],
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
@@ -73,7 +74,7 @@ LAYERS = {
     SETTINGS: SERVER + [CONFIG, PROCESS],
     COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, SETTINGS, FAILPOINTS, DISCOVERY, IMPORT, DNS],
     "server/main": SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, COMMANDS, IMPORT],
-    "server/sim": SERVER + PROXIES + [DISCOVERY, "proto"],
+    "server/sim": SERVER + PROXIES + [DISCOVERY, REPLICATOR, "proto"],
     PLAN: [],
     CRD: [PLAN],
     KUBE: [HTTP, X509, OS],
@@ -94,7 +95,8 @@ LAYERS = {
     SNAPSHOT: [CLIENT, CLI, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
-    "ctl": ["ctl/v2", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
+    "ctl/replication": [CLIENT, CLI, REPLICATOR, BOLT, STATE, MVCC, "proto"],
+    "ctl": ["ctl/v2", "ctl/replication", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],
     "examples": ["proto"],

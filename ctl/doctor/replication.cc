@@ -1,0 +1,45 @@
+#include "ctl/doctor/replication.h"
+
+#include "base/units.h"
+
+namespace fairlead::ctl {
+
+std::string ReplicationView::text() const {
+  std::string out = role + (seeding ? " (seeding)" : "") + ", timeline " + timeline;
+  if (role == "standby")
+    out += ", lag " + format_count(lag_revisions, "revision") + " and " + milliseconds(lag_seconds);
+  return out;
+}
+
+std::optional<ReplicationView> replication_of(const Survey& survey) {
+  const MemberView* newest = nullptr;
+  for (const MemberView& member : survey.members) {
+    if (!member.metrics || !member.metrics->has("fairlead_replication_info")) continue;
+    if (newest == nullptr || member.status.raftappliedindex() > newest->status.raftappliedindex()) newest = &member;
+  }
+  if (newest == nullptr) return std::nullopt;
+  const Metrics& metrics = *newest->metrics;
+  Metrics::Labels labels = metrics.all("fairlead_replication_info").front().labels;
+  if (labels["timeline"] == "0") return std::nullopt;
+  return ReplicationView{labels["role"], labels["timeline"], metrics.value("fairlead_replication_seeding") > 0,
+                         static_cast<int64_t>(metrics.value("fairlead_replication_lag_revisions")),
+                         metrics.value("fairlead_replication_lag_seconds")};
+}
+
+void check_replication(const Survey& survey, Findings& out) {
+  constexpr double kLagWarnSeconds = 30;
+  const std::optional<ReplicationView> view = replication_of(survey);
+  if (!view) return;
+  std::string advice;
+  if (view->role == "demoted")
+    advice =
+        "it serves no clients: finish or abort the switchover, or make it a standby of the new primary, which after a "
+        "forced promotion needs empty data directories";
+  else if (view->seeding)
+    advice = "it serves no reads until 'replicate' has finished the copy";
+  else if (view->lag_seconds > kLagWarnSeconds)
+    advice = "check that 'replicate' is running and can reach both clusters";
+  out.push_back({"replication", advice.empty() ? Level::kOk : Level::kWarn, "", view->text(), advice});
+}
+
+}  // namespace fairlead::ctl

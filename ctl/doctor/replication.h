@@ -1,0 +1,23 @@
+// What `status` and `doctor` report about replication between clusters.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "ctl/doctor/findings.h"
+
+namespace fairlead::ctl {
+
+struct ReplicationView {
+  std::string role, timeline;
+  bool seeding = false;
+  int64_t lag_revisions = 0;
+  double lag_seconds = 0;
+  std::string text() const;
+};
+
+// Returns nothing for a cluster that has never taken part in replication.
+std::optional<ReplicationView> replication_of(const Survey& survey);
+void check_replication(const Survey& survey, Findings& out);
+
+}  // namespace fairlead::ctl

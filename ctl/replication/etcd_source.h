@@ -1,0 +1,63 @@
+// Presents etcd 3.4 to 3.7 as a source of replication.
+//
+// Its cluster ID stands for the timeline. A demotion is a CORRUPT alarm whose member ID is the target's instance.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "ctl/replication/connection.h"
+#include "server/replicator/source.h"
+
+namespace fairlead::ctl {
+
+class EtcdSource final : public replicator::Source {
+ public:
+  struct Options {
+    bool drop_v2 = false;
+    std::function<bool()> isolation_confirmed;
+  };
+  EtcdSource(replicator::Environment& env, GrpcConnection& connection, Options options)
+      : env_(env), connection_(connection), options_(std::move(options)) {}
+
+  Result<replicator::ClusterStatus> status() override;
+  Result<replicator::ClusterStatus> change_role(const replicator::RoleRequest& request) override;
+  Status stream(const replicator::ClusterStatus& source, const replicator::ClusterStatus& target, int64_t from,
+                const replicator::Consumer& consumer) override;
+  Status compare(replicator::Connection& target, int64_t hashed) override;
+  Result<int64_t> compare_keys(replicator::Connection& target) override;
+  bool isolated() override { return options_.isolation_confirmed() || stopped(); }
+  bool stopped() override;
+  Status check_v2() const;
+
+ private:
+  class Stream;                                   // etcd_stream.cc
+  using AuthVersion = std::pair<bool, uint64_t>;  // whether it is enabled, and its revision
+
+  Result<pb::ResponseHeader> read_at(int64_t revision);  // Revision 0 is a linearizable read.
+  Result<int64_t> compact_revision(int64_t known, int64_t current);
+  Result<bool> has_bump_marker();
+  Result<AuthVersion> auth_version();
+  Result<AuthVersion> auth_fingerprint();
+  Status read_alarms(replicator::ClusterStatus& status);
+  Result<pb::AlarmResponse> alarm(pb::AlarmRequest::AlarmAction action, uint64_t member);
+
+  replicator::Environment& env_;
+  GrpcConnection& connection_;
+  const Options options_;
+  bool has_auth_status_ = true;  // etcd 3.4 lacks that call.
+  std::vector<uint64_t> fences_;
+  std::set<std::string> client_urls_;  // empty unless each member has addresses of its own
+  bool bumped_ = false;
+  // These outlive a stream, because they are expensive to read.
+  std::map<int64_t, int64_t> lease_ttls_;
+  std::optional<AuthVersion> copied_auth_;
+  std::string auth_records_;
+};
+
+}  // namespace fairlead::ctl
