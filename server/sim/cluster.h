@@ -127,6 +127,9 @@ struct Counters {
   uint64_t v2_expired = 0;
   uint64_t v2_events = 0;
   uint64_t v2_cleared = 0;  // watchers that were told so
+  uint64_t switchovers = 0;
+  uint64_t forced_promotions = 0;
+  uint64_t reseeds = 0;
   uint64_t faults() const {
     return kills + power_cuts + crash_points + partitions + clogs + resets + pauses + slow_disks + failed_syncs +
            transfers + failed_writes + full_disks + rotten_segments + rotten_logs + unreadable_blocks;
@@ -154,6 +157,7 @@ void for_each_counter(Counters& c, F&& f) {
   f("members added", c.guests_added), f("members promoted", c.guests_promoted);
   f("members removed", c.guests_removed), f("changes refused", c.changes_refused);
   f("replacements begun", c.replacements);
+  f("switchovers", c.switchovers), f("forced promotions", c.forced_promotions), f("standbys seeded again", c.reseeds);
   f("operations over gRPC", c.ops_bytes);
   f("reads of trimmed versions", c.reads_below_floor);
   f("early elections", c.early_elections), f("failovers limited", c.failovers_limited);

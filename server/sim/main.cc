@@ -27,6 +27,7 @@ constexpr const char* kUsage =
     "       fairlead-sim --seed S [--trace]        replays one seed\n"
     "       fairlead-sim --seed-list FILE          runs the regression seeds in FILE\n"
     "       fairlead-sim planted [NAME]            finds the planted bugs (build with -DFAIRLEAD_PLANTED=ON)\n"
+    "       ... --replication                      runs only the scenario with standby clusters\n"
     "       ... --plant NAME                       runs with a planted bug (the same build)\n";
 
 struct Options {
@@ -83,6 +84,8 @@ Options parse(int argc, char** argv) {
       options.plant = take();
     else if (flag == "--trace")
       options.trace = true;
+    else if (flag == "--replication")
+      options.pool.only_replication = true;
     else if (flag == "planted")
       options.planted = true;
     else if (flag == "--help" || flag == "-h")
@@ -112,8 +115,9 @@ void plant(const std::string& name) {
 #endif
 }
 
-std::string replay_command(uint64_t seed, const std::string& planted) {
-  return "fairlead-sim --seed " + std::to_string(seed) + (planted.empty() ? "" : " --plant " + planted) + " --trace";
+std::string replay_command(uint64_t seed, const std::string& planted, const PoolOptions& pool) {
+  return "fairlead-sim --seed " + std::to_string(seed) + (planted.empty() ? "" : " --plant " + planted) +
+         (pool.only_replication ? " --replication" : "") + " --trace";
 }
 
 void print_counters(Counters& counters) {
@@ -128,7 +132,7 @@ int replay(const Options& options) {
   set_check_handler([](const char* file, int line, const char* condition, const char* message) {
     std::fprintf(stderr, "check failed at %s:%d: %s: %s\n", file, line, condition, message);
   });
-  SeedResult result = run_seed(options.pool.first_seed, options.trace);
+  SeedResult result = run_seed(options.pool.first_seed, options.trace, options.pool.only_replication);
   std::printf("seed %llu: %.1f simulated seconds, %llu events, hash %016llx\n",
               static_cast<unsigned long long>(options.pool.first_seed), result.simulated_seconds,
               static_cast<unsigned long long>(result.events), static_cast<unsigned long long>(result.hash));
@@ -153,7 +157,7 @@ int run_seeds(Options& options) {
   PoolResult result = run_pool(options.pool, [&](uint64_t seed, const std::string& wrong) {
     if (!wrong.empty()) {
       std::printf("seed %llu FAILED %s\n  replay: %s\n", static_cast<unsigned long long>(seed), wrong.c_str(),
-                  replay_command(seed, options.plant).c_str());
+                  replay_command(seed, options.plant, options.pool).c_str());
     }
     if (++ended % 100 == 0) std::printf("%llu seeds\n", static_cast<unsigned long long>(ended));
     std::fflush(stdout);
@@ -161,7 +165,7 @@ int run_seeds(Options& options) {
   print_counters(result.counters);
   std::printf("%llu seeds ran twice\n", static_cast<unsigned long long>(result.compared));
   bool blind = false;
-  if (result.passed + result.failed >= kCountersJudgedFrom) {
+  if (result.passed + result.failed >= kCountersJudgedFrom && !options.pool.only_replication) {
     for_each_counter(result.counters, [&](const char* name, uint64_t& value) {
       if (value > 0) return;
       std::printf("BLIND: no seed exercised '%s'\n", name);
@@ -186,7 +190,7 @@ int run_list(const Options& options) {
     PoolResult result = run_pool(pool, [&](uint64_t seed, const std::string& wrong) {
       if (!wrong.empty()) {
         std::printf("seed %llu FAILED %s\n  replay: %s\n", static_cast<unsigned long long>(seed), wrong.c_str(),
-                    replay_command(seed, "").c_str());
+                    replay_command(seed, "", pool).c_str());
       }
     });
     passed += result.passed;
@@ -205,7 +209,10 @@ int run_planted(Options& options) {
   for (const PlantedName& p : kPlantedNames) {
     if (!options.plant.empty() && options.plant != p.name) continue;
     std::string name(p.name);
+    const bool of_replication = p.bug >= kFirstReplicationBug;
+    if (options.pool.only_replication && !of_replication) continue;
     PoolOptions pool = options.pool;
+    pool.only_replication = of_replication;
     if (!options.have_first) pool.first_seed = 1;
     pool.seeds = options.have_seeds ? options.pool.seeds : kPlantedSeedsMax;
     pool.twice_every = 0;
@@ -216,7 +223,7 @@ int run_planted(Options& options) {
       ++found;
       std::printf("%s: found after %llu seeds: %s\n  replay: %s\n", name.c_str(),
                   static_cast<unsigned long long>(result.passed + result.failed), result.first_failure_text.c_str(),
-                  replay_command(result.first_failure, name).c_str());
+                  replay_command(result.first_failure, name, pool).c_str());
     } else {
       ++missed;
       std::printf("%s: NOT FOUND in %llu seeds\n", name.c_str(), static_cast<unsigned long long>(result.passed));

@@ -56,13 +56,13 @@ bool read_all(int fd, void* data, size_t size) {
 
 uint64_t running_seed = 0;
 
-void run_one(int out, uint64_t seed, bool twice) {
+void run_one(int out, uint64_t seed, bool twice, bool only_replication) {
   running_seed = seed;
   alarm(kSeedWallSecondsMax);
-  SeedResult result = run_seed(seed, false);
+  SeedResult result = run_seed(seed, false, only_replication);
   if (twice && result.wrong.empty()) {
     alarm(kSeedWallSecondsMax);
-    SeedResult again = run_seed(seed, false);
+    SeedResult again = run_seed(seed, false, only_replication);
     if (again.hash != result.hash) result.wrong = "two runs of the seed differ: the simulation is not deterministic";
   }
   alarm(0);
@@ -79,9 +79,9 @@ void run_one(int out, uint64_t seed, bool twice) {
   });
   struct {
     uint64_t seed;
-    uint8_t twice;
+    uint8_t twice, only_replication;
   } order;
-  while (read_all(in, &order, sizeof order)) run_one(out, order.seed, order.twice);
+  while (read_all(in, &order, sizeof order)) run_one(out, order.seed, order.twice, order.only_replication);
   _exit(0);
 }
 
@@ -144,8 +144,8 @@ class Pool {
     if (child.pid < 0) spawn(child);
     struct {
       uint64_t seed;
-      uint8_t twice;
-    } order{options_.first_seed + next_, 0};
+      uint8_t twice, only_replication;
+    } order{options_.first_seed + next_, 0, options_.only_replication};
     order.twice = options_.twice_every > 0 && next_ % options_.twice_every == 0;
     ++next_;
     child.seed = order.seed;

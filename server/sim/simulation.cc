@@ -17,6 +17,7 @@
 #include "server/sim/old_copies.h"
 #include "server/sim/outside.h"
 #include "server/sim/raft_watch.h"
+#include "server/sim/standbys.h"
 #include "server/sim/trials.h"
 #include "server/sim/v2_load.h"
 #include "server/sim/watcher.h"
@@ -545,10 +546,7 @@ class Simulation {
   int calm_steps_ = 0;
 };
 
-}  // namespace
-
-SeedResult run_seed(uint64_t seed, bool trace) {
-  NoOutside guard;
+SeedResult run_single_clusters(uint64_t seed, bool trace) {
   SeedResult result = Simulation(seed, trace).run();
   if (result.wrong.empty()) {
     Mishap mishap(seed, trace, &result.counters);
@@ -563,6 +561,15 @@ SeedResult run_seed(uint64_t seed, bool trace) {
     result.hash ^= kept.hash();
     result.events += kept.events();
   }
+  return result;
+}
+
+}  // namespace
+
+SeedResult run_seed(uint64_t seed, bool trace, bool only_replication) {
+  NoOutside guard;
+  SeedResult result = only_replication ? SeedResult() : run_single_clusters(seed, trace);
+  if (result.wrong.empty() && (only_replication || seed % 4 == 0)) run_standby_scenario(seed, trace, result);
   if (result.wrong.empty() && NoOutside::calls() > 0)
     result.wrong = "a system call bypassed the simulation: " + NoOutside::first_call();
   return result;

@@ -22,6 +22,6 @@ struct SeedResult {
   double simulated_seconds = 0;
 };
 
-SeedResult run_seed(uint64_t seed, bool trace);
+SeedResult run_seed(uint64_t seed, bool trace, bool only_replication = false);
 
 }  // namespace fairlead::sim
