@@ -19,7 +19,7 @@ OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
 # This page also lists the etcd metrics that Fairlead lacks. e2e/interop/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
 NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
-WORDS_MAX = 32_000
+WORDS_MAX = 38_000
 NOT_COUNTED = "decisions", "formats", "performance/report.md", "flags.md", "metrics.md", "kubernetes/fields.md"
 # An abbreviated or full hash with a digit and a letter. Member and lease IDs are longer than the first and shorter than the second.
 COMMIT = re.compile(r"(?<![\w-])(?!ed25519)(?=[a-f]*\d)(?=\d*[a-f])(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b")

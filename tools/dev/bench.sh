@@ -62,7 +62,7 @@ verb_bench() {
     return
   fi
   case " $* " in *" -h "* | *" --help "*)
-    case $1 in kubernetes | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
+    case $1 in kubernetes | replication | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
     exec "$root/bench/run" --help
     ;;
   esac
@@ -74,6 +74,11 @@ verb_bench() {
     bench_programs fairleadctl
     say "Backup and restore"
     exec python3 -B "$root/bench/backup.py" "${@:2}"
+  fi
+  if [ "${1:-}" = replication ]; then
+    bench_programs fairleadctl fairlead-bench
+    say "Replication and switchover"
+    exec python3 -B "$root/bench/replication.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
     bench_programs fairlead-bench

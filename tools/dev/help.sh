@@ -19,6 +19,8 @@ verb_help() {
       long-running [NAME]
                         lock, elect, watch and make-mirror under faults                     1 min
       backup [NAME]     backups to a directory: corruption, links, mistyped flags           5 s
+      replication [NAME]
+                        standbys, and live migrations of etcd and kube-apiserver            3 min
       dev [NAME]        this script and the test harness                                    20 s
       fresh [demo | test | cmake] [archive | clone] [debian13] [conda]
                         the README's quickstart, or cmake --install, at HEAD on a minimal
@@ -68,6 +70,7 @@ verb_help() {
                         run N random simulator seeds (default 200)                          1 min
       --seed S [--trace]
                         replay one seed                                                     1 s
+      --replication     only the scenario with standby clusters
       planted           check that the simulator finds each planted bug (separate build)    5 min
   fuzz [NAME ...] [--seconds S]
                         run each fuzz target for S seconds (default 60)                     6 min after a build
@@ -85,6 +88,7 @@ verb_help() {
       start [--rounds N] [--starts N]
                         time from startup to the first write; 1,000 starts and stops        2 min
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min
+      replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
       zookeeper         compare with Debian's ZooKeeper and update the guide's figures      3 min

@@ -27,6 +27,7 @@ nightly_parts=(
   "workload        bench kubernetes --quick"
   "zookeeper       bench zookeeper --quick"
   "seeds           test sim --seconds 1200"
+  "standbys        sim --seeds 2000 --replication"
   "planted         sim planted"
   "failpoints      test failpoints"
   "alerts          e2e alerts"

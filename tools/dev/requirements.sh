@@ -96,6 +96,7 @@ test_requirements() {
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;
+    replication) echo +history @interop ;;
     upgrade) echo +history @build ;;
     v2-clients) echo @v2_clients ;;
   esac

@@ -180,6 +180,7 @@ local_jobs() { pytest_job local e2e/local "$@"; }
 long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
 memory_jobs() { pytest_job memory e2e/memory "$@"; }
 released_jobs() { pytest_job released --isolated e2e/released "$@"; }
+replication_jobs() { pytest_job replication e2e/replication "$@"; }
 upgrade_jobs() { pytest_job upgrade e2e/upgrade "$@"; }
 
 # The tests that need only the build. The end-to-end tests mostly wait, so the simulator runs beside them at a low priority.
@@ -191,6 +192,7 @@ test_product() {
   local_jobs
   long_running_jobs
   cluster_jobs
+  pytest_job standby e2e/replication/standby_test.py
   backup_jobs
   dev_jobs
   run_jobs "$jobs_side_by_side"
@@ -217,6 +219,7 @@ test_external() {
   job v2 v2_differential_run
   interop_jobs
   memory_jobs --short
+  pytest_job migration e2e/replication/{etcd,apiserver}_test.py
   commands_jobs --short
   examples_jobs
   discovery_jobs 5
@@ -258,7 +261,7 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | dev | long-running | memory | released)
+    backup | cluster | dev | long-running | memory | released | replication)
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench
       "${1//-/_}_jobs" "${@:2}"
