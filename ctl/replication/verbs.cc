@@ -309,6 +309,7 @@ void print_possible_loss(const ClusterStatus& status) {
 
 void promote(Context& c) {
   Process process;
+  if (client_options(c).endpoints.empty()) fail(kExitBadArgs, "--endpoints needs the client endpoints of the standby");
   GrpcConnection cluster("endpoint", client_options(c));
   if (c.number("bump-revision") < 1) fail(kExitBadArgs, "--bump-revision must be positive");
   ClusterStatus status;

@@ -155,6 +155,7 @@ def test_wrong_pairs_are_rejected(pair, work):
     pair.replicate().stop()
     assert "swapped" in Pair(pair.target, pair.source).error("replicate")
     assert "not copied from this source" in Pair(other, pair.target).error("replicate")
+    assert "--endpoints needs" in fairleadctl("promote", "--endpoints=", code=128).stderr
     assert "--to needs" in fairleadctl("replicate", f"--from={other.endpoints}", code=128).stderr
     assert read(pair.target)["kvs"] == read(pair.source)["kvs"]
 
