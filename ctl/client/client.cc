@@ -273,6 +273,8 @@ std::shared_ptr<grpc::Channel> open_channel(const ClientOptions& options, const 
   if (const std::string& path = address.unix_path; !path.empty())
     arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, path.substr(path.rfind('/') + 1));
   if (own_connection) arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  // The retry filter of gRPC 1.51 aborts on a response without a status, which etcd can send while it shuts down.
+  if (own_connection) arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   std::shared_ptr<grpc::ChannelCredentials> credentials = grpc::InsecureChannelCredentials();
   if (address.secure && tls.skip_verify) {
     grpc::experimental::TlsChannelCredentialsOptions o;

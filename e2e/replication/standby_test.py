@@ -287,3 +287,18 @@ def test_users_that_would_lock_out_the_replicator_are_not_copied(work, pki):
     assert "never had a complete copy" in target.ctl("promote", "--force", code=1).stderr
     target.stop()
     assert "being seeded" in fairleadctl("snapshot", "save", work / "partial.db", f"--data-dir={target[0].data}", code=None).stderr
+
+
+def test_a_response_without_a_status_is_retried(work):
+    """etcd can send such a response while it shuts down."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        command = Process(work / "promote.log", programs.FAIRLEADCTL, "promote", "--command-timeout=60s",
+                          f"--endpoints=127.0.0.1:{listener.getsockname()[1]}").spawn()
+        with listener.accept()[0] as connection, connection.makefile("rb") as frames:
+            frames.read(24)  # the preface
+            connection.sendall(b"\0\0\0\4\0\0\0\0\0")  # SETTINGS
+            while (header := frames.read(9))[3] != 1:
+                frames.read(int.from_bytes(header[:3], "big"))
+            connection.sendall(b"\0\0\1\1\5" + header[5:] + b"\x88")  # HEADERS with only :status 200, which end the stream
+            command.wait_for_log("retrying")
