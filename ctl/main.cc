@@ -127,6 +127,7 @@ void add_both(Command& root) {
                "do nothing if the data directory already exists, so that the command can be repeated");
   add_timeout(restore);
   add_backup_verbs(*root.child("snapshot"));
+  add_archive_verb(*root.child("snapshot"));
 }
 
 constexpr char kAbout[] = "The command-line client for reading and writing keys and managing a cluster.";

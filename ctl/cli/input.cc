@@ -3,6 +3,8 @@
 #include <iostream>
 
 #include "base/text_file.h"
+#include "base/url.h"
+#include "ctl/cli/exit.h"
 
 namespace fairlead::ctl {
 
@@ -52,6 +54,16 @@ bool LineReader::next(std::string& line) {
 LineReader& standard_input() {
   static LineReader reader(std::cin);
   return reader;
+}
+
+void confirm() {
+  flush_output();
+  fprintf(stderr, "Continue? [y/N] ");
+  std::string line;
+  if (!standard_input().next(line))
+    fail(kExitError, "no answer on standard input; pass --yes to continue without asking");
+  if (const std::string_view answer = trimmed(line); answer != "y" && answer != "Y" && answer != "yes")
+    fail(kExitError, "canceled; nothing was changed");
 }
 
 }  // namespace fairlead::ctl

@@ -27,4 +27,6 @@ class LineReader {
 
 LineReader& standard_input();
 
+void confirm();  // Asks whether to continue, and exits unless the answer is yes.
+
 }  // namespace fairlead::ctl

@@ -27,7 +27,7 @@ std::optional<ReplicationView> replication_of(const Survey& survey) {
 }
 
 void check_replication(const Survey& survey, Findings& out) {
-  constexpr double kLagWarnSeconds = 30;
+  constexpr double kLagWarnSeconds = 90;  // An idle archive advances once a minute.
   const std::optional<ReplicationView> view = replication_of(survey);
   if (!view) return;
   std::string advice;

@@ -4,17 +4,17 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include <csignal>
-#include <random>
 #include <thread>
 
 #include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
+#include "ctl/archive/follower.h"
 #include "ctl/cli/input.h"
+#include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
-#include "ctl/replication/etcd_source.h"
-#include "proto/fairlead.pb.h"
+#include "ctl/replication/process.h"
+#include "ctl/snapshot/archives.h"
 #include "server/replicator/promotion.h"
 #include "server/replicator/switchover.h"
 
@@ -22,83 +22,6 @@ namespace fairlead::ctl {
 namespace {
 
 using replicator::ClusterStatus;
-
-constexpr int64_t kNanosPerMs = 1'000'000;
-
-std::atomic<bool> interrupted = false;
-
-// A second signal ends the program at once.
-void catch_signals() {
-  struct sigaction action = {};
-  action.sa_handler = [](int) { interrupted = true; };
-  action.sa_flags = SA_RESETHAND | SA_RESTART;
-  for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
-  if (signal(SIGHUP, SIG_IGN) != SIG_IGN) sigaction(SIGHUP, &action, nullptr);  // unless it runs under nohup
-}
-
-template <typename Clock>
-int64_t clock_ms() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now().time_since_epoch()).count();
-}
-
-class Process final : public replicator::Environment {
- public:
-  int64_t now_ms() override { return clock_ms<std::chrono::steady_clock>(); }
-  Status sleep(int64_t ms) override {
-    if (!interrupted) std::this_thread::sleep_for(std::chrono::milliseconds(ms));
-    return interrupted.exchange(false) ? Status(Code::kCancelled, "interrupted") : Status();
-  }
-  uint64_t random() override {
-    std::random_device device;
-    return std::uniform_int_distribution<uint64_t>(1)(device);
-  }
-  void log(const std::string& message) override {
-    fprintf(stderr, "%s %s\n", format_rfc3339(Timestamp::from_ms(clock_ms<std::chrono::system_clock>())).c_str(),
-            message.c_str());
-  }
-};
-
-// Finds out at the first contact whether the source is Fairlead or etcd.
-class AnySource final : public replicator::Source {
- public:
-  AnySource(Process& process, GrpcConnection& connection, EtcdSource::Options options)
-      : connection_(connection), fairlead_(process, connection), etcd_(process, connection, std::move(options)) {}
-
-  Result<ClusterStatus> status() override {
-    if (detected_) return source_->status();
-    const Status probe =
-        connection_.call<fairleadpb::WriteProbeResponse>("/fairleadpb.Probe/Write", fairleadpb::WriteProbeRequest())
-            .status();
-    if (probe.is_ok())
-      source_ = &fairlead_;
-    else
-      RETURN_IF_ERROR(probe.code() == Code::kUnimplemented ? etcd_.check_v2() : probe);
-    detected_ = true;
-    return source_->status();
-  }
-  Result<int64_t> compare_keys(replicator::Connection& target) override {
-    if (!detected_) RETURN_IF_ERROR(status().status());
-    return source_->compare_keys(target);
-  }
-  Result<ClusterStatus> change_role(const replicator::RoleRequest& request) override {
-    return source_->change_role(request);
-  }
-  Status stream(const ClusterStatus& source, const ClusterStatus& target, int64_t from,
-                const replicator::Consumer& consumer) override {
-    return source_->stream(source, target, from, consumer);
-  }
-  Status compare(replicator::Connection& target, int64_t hashed) override { return source_->compare(target, hashed); }
-  bool isolated() override { return source_->isolated(); }
-  bool stopped() override { return source_->stopped(); }
-  bool is_etcd() const { return source_ == &etcd_; }
-
- private:
-  GrpcConnection& connection_;
-  replicator::FairleadSource fairlead_;
-  EtcdSource etcd_;
-  replicator::Source* source_ = &etcd_;  // Only a switchover from etcd can finish without reaching its source.
-  bool detected_ = false;
-};
 
 void must(const Status& status) {
   if (!status.is_ok()) fail(kExitError, std::string(status.message()));
@@ -167,12 +90,38 @@ void verify_periodically(const ClientOptions& from, const ClientOptions& to, std
   }
 }
 
+void replicate_archive(Context& c) {
+  Process process;
+  reject_empty(c, "from-archive");
+  const backup::Location location = open_location(c, c.text("from-archive"));
+  archive::ArchiveSource source(process, *location.store,
+                                {location.dir(), c.text("backup-name"), encryption_key(c), unix_ms});
+  GrpcConnection target("target", side_options(c, "to"));
+  catch_signals();
+  const Status status = replicator::Replicator(process, source, target, target.options().user).run();
+  if (status.code() != Code::kCancelled) must(status);
+}
+
+void check_source_flags(const Context& c) {
+  const bool from_archive = c.given("from-archive");
+  for (const Flag& flag : c.command().own_flags()) {
+    const std::string& name = flag.name;
+    if (!flag.changed || name.starts_with("to") || name == "from-archive" || name == "result-file") continue;
+    if (from_archive != (name.starts_with("s3-") || name == "encryption-key-file" || name == "backup-name"))
+      fail(kExitBadArgs, "--" + name + (from_archive ? " cannot be used with" : " needs") + " --from-archive");
+  }
+}
+
 void replicate(Context& c) {
+  begin_result(c, backup::Reason::kError);
   client_options(c);
+  check_source_flags(c);
+  if (c.given("from-archive")) return replicate_archive(c);
   const std::chrono::nanoseconds interval(c.nanos("verify-interval"));
   if (interval.count() < 0) fail(kExitBadArgs, "--verify-interval must not be negative");
   Clusters clusters(c, {c.on("drop-v2"), nullptr});
   const ClientOptions &from = clusters.from.options(), &to = clusters.to.options();
+  if (c.on("fence-only")) return must(replicator::Replicator(clusters.process, clusters.source, clusters.to).fence());
   if (interval.count() > 0) std::thread(verify_periodically, from, to, interval).detach();
   catch_signals();
   const bool has_source_login = !from.user.empty() || !to.token.empty();
@@ -180,17 +129,6 @@ void replicate(Context& c) {
                                                has_source_login ? std::nullopt : std::optional(to.user))
                             .run();
   if (status.code() != Code::kCancelled) must(status);
-}
-
-void confirm(Context& c) {
-  if (c.on("yes")) return;
-  flush_output();
-  fprintf(stderr, "Continue? [y/N] ");
-  std::string line;
-  if (!standard_input().next(line))
-    fail(kExitError, "no answer on standard input; pass --yes to continue without asking");
-  if (const std::string_view answer = trimmed(line); answer != "y" && answer != "Y" && answer != "yes")
-    fail(kExitError, "canceled; nothing was changed");
 }
 
 // Input from before the first call is discarded, so that a stray key does not confirm anything.
@@ -215,7 +153,17 @@ void print_primary(replicator::Connection& cluster, const char* prefix) {
 
 int64_t command_timeout_ms(Context& c) { return c.nanos("command-timeout") / kNanosPerMs; }
 
+// With --timeline, a delayed or repeated command cannot undo a later switchover.
+void check_timeline(Context& c, const ClusterStatus& standby) {
+  const uint64_t expected = goal_of(c).timeline, actual = replicator::timeline_of(standby);
+  if (expected != 0 && expected != actual)
+    fail(kExitError, "the cluster is on timeline " + hex(actual) + ", not " + hex(expected) + "; nothing was changed");
+}
+
 void abort_switchover(Context& c, Clusters& clusters, replicator::Switchover& steps) {
+  if (c.given("timeline"))
+    if (const Result<ClusterStatus> target = replicator::status_of(clusters.to); target.is_ok())
+      check_timeline(c, *target);
   const Status status = steps.abort(command_timeout_ms(c));
   if (!status.is_ok()) {
     // An empty cluster at the target's address means that the target is lost, too.
@@ -246,6 +194,7 @@ void abort_switchover(Context& c, Clusters& clusters, replicator::Switchover& st
 }
 
 void switchover(Context& c) {
+  begin_result(c, backup::Reason::kError);
   client_options(c);
   if (c.on("force") && !c.on("abort"))
     fail(kExitBadArgs, "--force only applies to --abort; if the source is lost, use 'promote --force'");
@@ -264,6 +213,7 @@ void switchover(Context& c) {
     return {};
   }));
   if (!needed) return print_primary(clusters.to, "The target is already");
+  check_timeline(c, target);
   printf("Source: %s (%s)\nTarget: %s (revision %s%s)\n", c.text("from").c_str(),
          clusters.source.is_etcd() ? "etcd" : "Fairlead", c.text("to").c_str(),
          std::to_string(target.revision()).c_str(), target.seeding() ? ", still seeding" : "");
@@ -280,7 +230,7 @@ void switchover(Context& c) {
     puts("The checks passed. This was a dry run; nothing was changed.");
     return;
   }
-  confirm(c);
+  if (!c.on("yes")) confirm();
   flush_output();
   catch_signals();
   if (const Status status = steps.run(c.nanos("timeout") / kNanosPerMs); !status.is_ok())
@@ -307,7 +257,20 @@ void print_possible_loss(const ClusterStatus& status) {
       "holders.");
 }
 
+// A cluster that rejects the credentials is not lost either.
+void check_source_is_lost(Context& c, Process& process, const ClusterStatus& standby) {
+  GrpcConnection connection("source", side_options(c, "from"));
+  const Result<ClusterStatus> source = AnySource(process, connection, {true, nullptr}).status();
+  if (replicator::is_retryable(source.status())) return;
+  must(source.status());
+  const uint64_t timeline = replicator::timeline_of(standby);
+  if (source->role() == ClusterStatus::PRIMARY &&
+      (replicator::timeline_of(*source) == timeline || replicator::successor_of(timeline, *source) != nullptr))
+    fail(kExitError, "the source responds and accepts writes, so nothing was changed; use a switchover");
+}
+
 void promote(Context& c) {
+  begin_result(c, backup::Reason::kError);
   Process process;
   if (client_options(c).endpoints.empty()) fail(kExitBadArgs, "--endpoints needs the client endpoints of the standby");
   GrpcConnection cluster("endpoint", client_options(c));
@@ -318,6 +281,8 @@ void promote(Context& c) {
     return {};
   }));
   if (status.role() == ClusterStatus::PRIMARY) return print_primary(cluster, "The cluster is already");
+  check_timeline(c, status);
+  if (c.given("from")) check_source_is_lost(c, process, status);
   if (status.seeding() && status.complete_revision() == 0)
     fail(kExitError, "the standby has never had a complete copy of its source: restore a backup instead");
   print_possible_loss(status);
@@ -332,6 +297,7 @@ void promote(Context& c) {
 
 Command& add_cluster_flags(Command& verb) {
   for (const auto& [side, name] : {std::pair<std::string, std::string>{"from", "source"}, {"to", "target"}}) {
+    if (side == "to" && verb.name() == "promote") continue;  // It takes --endpoints.
     verb.flag(Kind::kList, side, "", "client endpoints of the " + name)
         .flag(Kind::kString, side + "-cacert", "", "CA bundle for the " + name + ", instead of --cacert")
         .flag(Kind::kString, side + "-cert", "", "client certificate for the " + name + ", instead of --cert")
@@ -348,7 +314,12 @@ void add_replication_verbs(Command& root) {
   add_cluster_flags(root.add("replicate --from ENDPOINTS --to ENDPOINTS",
                              "Makes an empty cluster a standby of Fairlead or etcd, and keeps it current", replicate))
       .flag(Kind::kDuration, "verify-interval", "1h",
-            "time between comparisons of the hashes of all keys; 0 disables them");
+            "time between comparisons of the hashes of all keys; 0 disables them")
+      .flag(Kind::kBool, "fence-only", "false",
+            "after a forced promotion of the target: wait for the source, demote it, and exit")
+      .flag(Kind::kString, "from-archive", "", "follow the archive at this URL instead of a cluster")
+      .flag(Kind::kString, "backup-name", "", "the --name of the archive, if the URL has several ('*': the newest)");
+  add_key_flag(add_store_flags(*root.child("replicate")));
   add_cluster_flags(root.add("switchover --from ENDPOINTS --to ENDPOINTS",
                              "Fences the source and promotes its standby, without losing writes", switchover))
       .flag(Kind::kBool, "yes", "false", "do not ask for confirmation")
@@ -359,11 +330,15 @@ void add_replication_verbs(Command& root) {
             "confirm that clients cannot reach the etcd source, instead of waiting for it to stop")
       .flag(Kind::kDuration, "timeout", "10m",
             "time after which the switchover stops retrying or waiting, and is rolled back");
-  root.add("promote --force", "Promotes a standby whose source is lost", promote)
+  add_cluster_flags(root.add("promote --force", "Promotes a standby whose source is lost", promote))
       .flag(Kind::kBool, "force", "false", "accept that the source's last writes may be missing")
       .flag(Kind::kInt, "bump-revision", std::to_string(replicator::kRevisionBumpDefault),
             "amount to add to the revision, so that clients notice the loss")
       .exact_arguments(0);
+  for (const char* verb : {"switchover", "promote"})
+    root.child(verb)
+        ->flag(Kind::kString, "timeline", "", "fail unless the standby is on this timeline")
+        .flag(Kind::kString, "result-file", "", "write an error to this file, as JSON");
 }
 
 }  // namespace fairlead::ctl

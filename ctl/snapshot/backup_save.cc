@@ -111,17 +111,21 @@ void check_file_save_flags(Context& c) {
     if (c.given(flag)) fprintf(stderr, "Warning: --%s has no effect without --to\n", flag);
 }
 
-void save_to_store(Context& c) {
-  begin_result(c, Reason::kClusterUnavailable);
-  if (!c.args().empty()) fail_backup(invalid_argument("snapshot save takes a file or --to, not both"));
-  if (c.given("data-dir") || c.given("wal-dir"))
-    fail_backup(invalid_argument("--to requires a running member. With --data-dir, use snapshot save FILE"));
+void check_save_flags(const Context& c) {
   for (const char* flag : {"encryption-key-file", "name"}) reject_empty(c, flag);
   if (!c.text("to").starts_with("s3:")) reject_s3_flags(c);
   const std::string name = c.text("name");
   if (const std::string why = name.empty() ? "" : backup::backup_name_error(name); !why.empty())
     fail_backup(invalid_argument(why));
-  const Target target{name, encryption_key(c), open_location(c, c.text("to"))};
+}
+
+void save_to_store(Context& c) {
+  begin_result(c, Reason::kClusterUnavailable);
+  if (!c.args().empty()) fail_backup(invalid_argument("snapshot save takes a file or --to, not both"));
+  if (c.given("data-dir") || c.given("wal-dir"))
+    fail_backup(invalid_argument("--to requires a running member. With --data-dir, use snapshot save FILE"));
+  check_save_flags(c);
+  const Target target{c.text("name"), encryption_key(c), open_location(c, c.text("to"))};
   const backup::Location& location = target.location;
   Printer printer(c);
 

@@ -11,7 +11,7 @@
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/result_file.h"
-#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/archives.h"
 #include "ctl/snapshot/verbs.h"
 
 namespace fairlead::ctl {
@@ -44,29 +44,29 @@ std::vector<std::string> row_of(const Backup& b, const backup::Store& store) {
           store.url(b.object)};
 }
 
-void print(const std::vector<Backup>& all, const backup::Store& store, Format format) {
+void print_rows(const std::vector<std::string>& columns, const std::vector<std::vector<std::string>>& rows,
+                Format format) {
+  if (format == Format::kTable) return void(fputs(table(columns, rows).c_str(), stdout));
+  for (const std::vector<std::string>& row : rows) {
+    for (size_t i = 0; i < row.size() && format == Format::kFields; i++)
+      printf("\"%s\" : %s\n", columns[i].c_str(), go_quote(row[i]).c_str());
+    printf("%s\n", format == Format::kSimple ? join(row, ", ").c_str() : "");
+  }
+}
+
+void print(const std::vector<Backup>& all, const std::vector<archive::Generation>& generations,
+           const backup::Store& store, Format format) {
+  if (format == Format::kProtobuf) fail(kExitBadFeature, "protobuf not supported as output format");
+  if (format == Format::kJson) {
+    std::string items;
+    for (const Backup& b : all) items += (items.empty() ? "" : ",") + metadata_json(b, store, -1);
+    const std::string windows = generations.empty() ? "" : ",\"archive\":" + windows_json(generations, store);
+    return void(printf("{\"backups\":[%s]%s}\n", items.c_str(), windows.c_str()));
+  }
   std::vector<std::vector<std::string>> rows;
   for (const Backup& b : all) rows.push_back(row_of(b, store));
-  switch (format) {
-    case Format::kTable:
-      return void(fputs(table(kColumns, rows).c_str(), stdout));
-    case Format::kSimple:
-      for (const std::vector<std::string>& row : rows) printf("%s\n", join(row, ", ").c_str());
-      return;
-    case Format::kFields:
-      for (const std::vector<std::string>& row : rows) {
-        for (size_t i = 0; i < row.size(); i++) printf("\"%s\" : %s\n", kColumns[i].c_str(), go_quote(row[i]).c_str());
-        printf("\n");
-      }
-      return;
-    case Format::kJson: {
-      std::string items;
-      for (const Backup& b : all) items += (items.empty() ? "" : ",") + metadata_json(b, store, -1);
-      return void(printf("{\"backups\":[%s]}\n", items.c_str()));
-    }
-    case Format::kProtobuf:
-      fail(kExitBadFeature, "protobuf not supported as output format");
-  }
+  if (!rows.empty() || generations.empty()) print_rows(kColumns, rows, format);
+  if (!generations.empty()) print_rows(kWindowColumns, window_rows(generations, store), format);
 }
 
 void list_backups(Context& c) {
@@ -76,7 +76,11 @@ void list_backups(Context& c) {
   Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.dir());
   if (!all.is_ok()) fail_backup(all.status());
   if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
-  print(*all, *location.store, printer.format());
+  archive::Catalog catalog(*location.store);
+  auto generations = find_generations(catalog, location, "*");
+  if (!generations.is_ok()) fail_backup(generations.status());
+  if (!c.text("name").empty()) std::erase_if(*generations, [&](const auto& g) { return g.name() != c.text("name"); });
+  print(*all, *generations, *location.store, printer.format());
 }
 
 // ---- verify ---------------------------------------------------------------------------------------------------------
@@ -86,6 +90,14 @@ void verify(Context& c) {
   const Location location = location_argument(c, "verify");
   const std::optional<backup::Key> key = encryption_key(c);
   Result<backup::Candidate> chosen = backup::choose_backup(location, c.text("name"));
+  if (!chosen.is_ok() && chosen.code() != Code::kNotFound) fail_backup(chosen.status());
+  archive::Catalog catalog(*location.store);
+  const auto generations = find_generations(catalog, location, c.text("name"));
+  if (Status s = generations.is_ok() ? verify_generations(catalog, *generations, key) : generations.status();
+      !s.is_ok())
+    fail_backup(s);
+  if (!chosen.is_ok() && std::ranges::any_of(*generations, &archive::Generation::base))
+    return write_result("{\"generations\":" + std::to_string(generations->size()) + "}");
   if (!chosen.is_ok()) fail_backup(chosen.status());
   backup::NullSink discard;
   backup::SnapshotVerifier snapshot(discard);
@@ -106,8 +118,9 @@ backup::Retention rules_of(Context& c) {
                                    .weekly = c.number("keep-weekly"),
                                    .monthly = c.number("keep-monthly")};
   if (rules.last + rules.daily + rules.weekly + rules.monthly == 0 && rules.within_seconds <= 0)
-    fail_backup(invalid_argument(
-        "snapshot prune needs a rule: --keep-last, --keep-within, --keep-daily, --keep-weekly or --keep-monthly"));
+    fail_backup(
+        invalid_argument("snapshot prune needs a rule: --keep-last, --keep-within, --keep-daily, --keep-weekly or "
+                         "--keep-monthly; for an archive, --recovery-window"));
   return rules;
 }
 
@@ -117,6 +130,13 @@ void prune(Context& c) {
   const std::string name = c.text("name"), why = backup::backup_name_error(name);
   if (!why.empty())
     fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));
+  if (c.given("recovery-window")) {
+    const int64_t window_ms = c.nanos("recovery-window") / 1'000'000;
+    if (window_ms <= 0) fail_backup(invalid_argument("--recovery-window must be positive"));
+    if (Status s = prune_generations(location, name, window_ms, c.on("dry-run")); !s.is_ok()) fail_backup(s);
+    const auto is_rule = [](const Flag& flag) { return flag.changed && flag.name.starts_with("keep-"); };
+    if (std::ranges::none_of(c.command().own_flags(), is_rule)) return write_result("{}");
+  }
   const backup::Retention rules = rules_of(c);
   const bool dry_run = c.on("dry-run");
   Result<backup::PruneResult> pruned =
@@ -149,16 +169,19 @@ void prune(Context& c) {
 
 }  // namespace
 
-void add_backup_verbs(Command& snapshot) {
-  Command& save = *snapshot.child("save");
-  save.flag(Kind::kString, "s3-sse", "",
+Command& add_save_flags(Command& verb) {
+  return add_key_flag(add_store_flags(verb))
+      .flag(Kind::kString, "s3-sse", "",
             "server-side encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
-      .flag(Kind::kString, "s3-sse-kms-key-id", "", "ID, alias or ARN of the KMS key; implies --s3-sse aws:kms")
+      .flag(Kind::kString, "s3-sse-kms-key-id", "", "ID, alias or ARN of the KMS key; implies --s3-sse aws:kms");
+}
+
+void add_backup_verbs(Command& snapshot) {
+  add_save_flags(*snapshot.child("save"))
       .flag(Kind::kString, "to", "",
             "save a backup to this location instead of a file: s3://BUCKET/PREFIX or a directory")
       .flag(Kind::kString, "name", "",
             "with --to, the name that groups this cluster's backups (default: the cluster ID)");
-  add_key_flag(add_store_flags(save));
 
   Command& restore = *snapshot.child("restore");
   restore
@@ -168,13 +191,17 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision if needed to reach at least this revision")
       .flag(Kind::kBool, "disarm", "false", "clear the alarms in the restored data")
       .flag(Kind::kBool, "reset-auth", "false", "drop all users and roles, and disable authentication");
-  add_key_flag(add_store_flags(restore));
+  add_point_flags(add_key_flag(add_store_flags(restore)))
+      .flag(Kind::kInt, "to-rev", "0", "revision to restore from an archive");
 
-  add_store_flags(snapshot.add("list <url>", "Lists the backups in a bucket or directory, oldest first", list_backups))
+  add_store_flags(snapshot.add("list <url>",
+                               "Lists the backups and recoverable windows in a bucket or directory, oldest first",
+                               list_backups))
       .flag(Kind::kString, "name", "", "list only the backups that were saved with this --name");
   add_key_flag(
       add_store_flags(snapshot.add(
-          "verify <url>", "Verifies the checksums of a backup, or of the newest one in a bucket or directory", verify)))
+          "verify <url>",
+          "Verifies the checksums of a backup, or of the newest one and the archive in a bucket or directory", verify)))
       .flag(Kind::kString, "name", "", "verify the newest backup that was saved with this --name");
   add_store_flags(snapshot.add("delete <url>...", "Deletes the given backups", delete_backups))
       .flag(Kind::kBool, "force", "false", "delete even the last good backup in a directory");
@@ -185,6 +212,8 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kUint, "keep-daily", "0", "keep the newest backup of each of the last N days that have one")
       .flag(Kind::kUint, "keep-weekly", "0", "keep the newest backup of each of the last N weeks that have one")
       .flag(Kind::kUint, "keep-monthly", "0", "keep the newest backup of each of the last N months that have one")
+      .flag(Kind::kDuration, "recovery-window", "0s",
+            "prune the archive, keeping what a restore to this long before its end needs")
       .flag(Kind::kBool, "dry-run", "false", "only print what would be removed");
 }
 

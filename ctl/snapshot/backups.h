@@ -17,6 +17,7 @@ void add_backup_verbs(Command& snapshot);  // also adds the backup flags to save
 void save_to_store(Context& context);      // snapshot save --to
 // For `snapshot save FILE`: exits if a flag asks for encryption or a bucket, and warns about flags that need --to.
 void check_file_save_flags(Context& c);
+void check_save_flags(const Context& c);  // for --to: exits if the name, the key or an S3 flag is invalid
 // Exits if the flag is given without a value, as happens with an unset shell variable.
 void reject_empty(const Context& c, const std::string& flag);
 void delete_backups(Context& context);  // snapshot delete
@@ -24,6 +25,7 @@ void snapshot_restore(Context& context);
 
 Command& add_store_flags(Command& verb);  // adds the S3 connection flags and --result-file
 Command& add_key_flag(Command& verb);     // adds --encryption-key-file
+Command& add_save_flags(Command& verb);   // adds both, and server-side encryption
 // The next two functions exit the program on an error.
 backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);

@@ -13,7 +13,7 @@
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
-#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/archives.h"
 #include "ctl/snapshot/local.h"
 #include "ctl/snapshot/restore_result.h"
 #include "ctl/snapshot/survivor.h"
@@ -126,6 +126,7 @@ struct Source {
   std::string metadata;  // for the result
   bool checked = false;  // the checksum was verified during the download
   size_t skipped = 0;
+  std::optional<import::Records> records = {};  // replaces the file
 };
 
 Result<Report> write_directory(RestoreArgs args, const Source& source) {
@@ -134,7 +135,7 @@ Result<Report> write_directory(RestoreArgs args, const Source& source) {
   const uint64_t passes = args.skip_hash_check ? 1 : 2;
   Progress progress(file_bytes(source.path));
   args.on_read = [&](uint64_t n) { progress.add(n / passes); };
-  Result<Report> report = import::restore_snapshot(local_world(), args);
+  Result<Report> report = import::restore_snapshot(local_world(), args, source.records ? &*source.records : nullptr);
   progress.finish(report.is_ok());
   if (report.code() == Code::kNotFound) return not_found("open " + source.path + ": no such file or directory");
   if (report.is_ok() && wants_result()) RETURN_IF_ERROR(record_result(args, *report, source.metadata, source.skipped));
@@ -207,6 +208,82 @@ bool has_unreadable_folder(const std::string& path) {
   return static_cast<bool>(error);
 }
 
+Result<Report> restore_archive(const RestoreArgs& args, const backup::Store& store, const archive::Replay& replay,
+                               const archive::Goal& goal, size_t skipped) {
+  archive::Replay::State state;
+  const auto get = [&]() -> Result<Source> {
+    ASSIGN_OR_RETURN(state, replay.verify());
+    const archive::Point& point = state.point;
+    const std::string flag = point.revision == point.metadata_revision
+                                 ? "--to-time " + archive::format_time(point.time_ms)
+                                 : "--to-rev " + std::to_string(point.revision);
+    if (args.initial_cluster.size() > 1)
+      fprintf(stderr, "for the same data on the other members, restore %s %s\n",
+              store.url(replay.generation().dir).c_str(), flag.c_str());
+    const auto keys = [&](const archive::KeyVisitor& visit) { return replay.read_history(state, visit); };
+    return Source{"", report_point(store, replay.generation(), goal, point), true,
+                  skipped + (point.damage.is_ok() ? 0 : 1),
+                  import::Records{point.revision, point.compact_revision, state.metadata.encode(), keys}};
+  };
+  return restore(args, {.get = get, .staged = args.wal_dir.empty()});
+}
+
+// A backup's time is in whole seconds.
+bool has_newer_backup(const std::vector<backup::Candidate>& backups, int64_t time_ms, int64_t revision) {
+  const bool newer = std::ranges::any_of(backups, [&](const backup::Candidate& b) {
+    return b.backup && !b.known_damaged &&
+           std::pair(b.backup->manifest.created, b.backup->manifest.revision) > std::pair(time_ms / 1000, revision);
+  });
+  if (newer)
+    fprintf(stderr, "using a snapshot, because the archive ends earlier, at %s and revision %s\n",
+            archive::format_time(time_ms).c_str(), std::to_string(revision).c_str());
+  return newer;
+}
+
+// Removes the newest generations until one has a recoverable point, and returns the last such point.
+Result<archive::Point> skip_damage(archive::Catalog& catalog, std::vector<archive::Generation>& all,
+                                   const std::optional<backup::Key>& key) {
+  for (;;) {
+    const auto replay = archive::Replay::open(catalog, {all.back()}, {.skip_damaged = true}, key);
+    Result<archive::Point> end = replay.is_ok() ? replay->read(nullptr) : all.back().problem;
+    if (end.code() != Code::kDataLoss) return end;
+    fprintf(stderr, "trying an older backup: %s\n", message_of(end.status()).c_str());
+    all.pop_back();
+    if (all.empty()) return end;
+  }
+}
+
+// Returns nullopt if one of `backups` should be restored instead, because there is no newer point in an archive.
+std::optional<Result<Report>> try_archive(Context& c, const RestoreArgs& args, const backup::Location& location,
+                                          const std::vector<backup::Candidate>& backups) {
+  const archive::Goal goal = goal_of(c);
+  archive::Catalog catalog(*location.store);
+  ASSIGN_OR_RETURN(std::vector<archive::Generation> all, find_generations(catalog, location, c.text("backup-name")));
+  const bool written =
+      std::ranges::any_of(all, [](const auto& g) { return !g.problem.is_ok() || g.last_revision() > 1; });
+  if (written || (backups.empty() && !all.empty())) record_no_data(!written);
+  std::erase_if(all, [](const auto& g) { return g.base() == nullptr && g.problem.is_ok(); });
+  const size_t generations = all.size();
+  if (goal.is_latest() && goal.timeline == 0) {
+    if (all.empty()) return std::nullopt;
+    const archive::Generation last = all.back();
+    const auto has_other_name = [&](const auto& b) { return b.backup && b.backup->manifest.name != last.name(); };
+    if (c.text("backup-name").empty() && std::ranges::any_of(backups, has_other_name))
+      return invalid_argument("there are backups and archives with several names in " + location.url() +
+                              ". Choose one with --backup-name");
+    const int64_t end_ms = last.problem.is_ok() ? last.last_ms() : (last.objects.back().changed + 1) * 1000;
+    if (has_newer_backup(backups, end_ms, last.files.empty() ? 0 : last.last_revision())) return std::nullopt;
+    if (goal.skip_damaged) {
+      const Result<archive::Point> end = skip_damage(catalog, all, encryption_key(c));
+      if (end.is_ok() ? has_newer_backup(backups, end->time_ms, end->revision) : all.empty() && !backups.empty())
+        return std::nullopt;
+      RETURN_IF_ERROR(end.status());
+    }
+  }
+  ASSIGN_OR_RETURN(const archive::Replay replay, archive::Replay::open(catalog, all, goal, encryption_key(c)));
+  return restore_archive(args, *location.store, replay, goal, generations - all.size());
+}
+
 Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   const std::string scratch = scratch_of(args.data_dir);
   const std::optional<backup::Key> key = encryption_key(c);
@@ -218,11 +295,14 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
     const auto objects = location.store->list(location.dir());
     record_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(location.url()));
   }
-  ASSIGN_OR_RETURN(const std::vector<backup::Candidate> all, std::move(found));
+  if (found.code() != Code::kNotFound) RETURN_IF_ERROR(found.status());
+  const std::vector<backup::Candidate> all = found.is_ok() ? *found : std::vector<backup::Candidate>();
   const auto never_written = [](const backup::Candidate& one) {
     return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
   };
-  if (std::all_of(all.begin(), all.end(), never_written)) record_no_data(true);
+  if (found.is_ok() && std::all_of(all.begin(), all.end(), never_written)) record_no_data(true);
+  if (std::optional<Result<Report>> report = try_archive(c, args, location, all)) return *report;
+  RETURN_IF_ERROR(found.status());
   size_t reads_left = c.on("skip-damaged") ? kBackupsReadMax : 1;
   for (size_t i = 0;; i++) {
     const auto get = [&]() -> Result<Source> {
@@ -232,7 +312,11 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
     Result<Report> report = restore(args, {.get = get, .scratch = true, .staged = args.wal_dir.empty()});
     if (!all[i].known_damaged) reads_left--;
     const bool damaged = backup::reason_of(report.status()) == Reason::kDamaged;
-    if (!damaged || reads_left == 0 || i + 1 == all.size() || !check_free(args.data_dir).is_ok()) return report;
+    if (!damaged || reads_left == 0 || !check_free(args.data_dir).is_ok()) return report;
+    if (auto archived =
+            try_archive(c, args, location, {std::next(all.begin(), static_cast<ptrdiff_t>(i) + 1), all.end()}))
+      return *archived;
+    if (i + 1 == all.size()) return report;
     fprintf(stderr, "trying an older backup: %s\n", message_of(report.status()).c_str());
   }
 }
@@ -260,6 +344,10 @@ Status restore_any(Context& c, const RestoreArgs& args) {
     if (backup_only && flag.changed && !must_be_fetched(args.snapshot_path))
       fprintf(stderr, "Warning: --%s has no effect on a snapshot file or a data directory\n", flag.name.c_str());
   }
+  if (const archive::Goal goal = goal_of(c);
+      (!goal.is_latest() || goal.timeline != 0) && !must_be_fetched(args.snapshot_path))
+    fail(kExitBadArgs, "--to-time, --to-rev and --timeline need the URL or directory of an archive, which " +
+                           args.snapshot_path + " is not");
   const auto from = must_be_fetched(args.snapshot_path) ? restore_backup
                     : is_directory(args.snapshot_path)  ? restore_stopped_member
                                                         : restore_file;

@@ -8,7 +8,10 @@
 #include <utility>
 
 #include "ctl/cli/go_format.h"
+#include "ctl/cli/input.h"
+#include "ctl/cli/result_file.h"
 #include "ctl/client/bulk.h"
+#include "ctl/snapshot/archives.h"
 #include "ctl/verbs/verbs.h"
 
 namespace fairlead::ctl {
@@ -60,8 +63,44 @@ class Listing {
   int at_ = 0;
 };
 
+// The keys of the prefix at a point of an archive.
+struct Archived {
+  int64_t revision = 0;
+  std::map<std::string, mvccpb::KeyValue> keys;
+};
+
+Result<Archived> read_archived(Context& c) {
+  const archive::Goal goal = goal_of(c);
+  const backup::Location location = open_location(c, c.text("from-archive"));
+  archive::Catalog catalog(*location.store);
+  ASSIGN_OR_RETURN(const auto generations, find_generations(catalog, location, c.text("backup-name")));
+  ASSIGN_OR_RETURN(const archive::Replay replay, archive::Replay::open(catalog, generations, goal, encryption_key(c)));
+  Archived out;
+  size_t bytes = 0;
+  const archive::KeyVisitor collect = [&, prefix = c.text("prefix")](const mvcc::KeyRecord& record) {
+    if (!record.key.starts_with(prefix)) return Status();
+    const std::string key(record.key);
+    if (const auto old = out.keys.extract(key)) bytes -= key.size() + old.mapped().value().size();
+    if (record.tombstone()) return Status();
+    mvccpb::KeyValue& kv = out.keys[key];
+    kv.set_key(key);
+    kv.set_value(std::string(record.value));
+    kv.set_lease(record.lease);
+    bytes += key.size() + record.value.size();
+    return bytes <= kPlanBytesMax
+               ? Status()
+               : invalid_argument(
+                     "the prefix exceeds 1 GiB. Nothing was written. Roll back narrower prefixes one at a time");
+  };
+  ASSIGN_OR_RETURN(const archive::Point point, replay.read(collect));
+  report_point(*location.store, replay.generation(), goal, point);
+  out.revision = point.revision;
+  return out;
+}
+
 struct Plan {
   int64_t from = 0;  // the store's revision when the plan was made
+  int64_t to = 0;
   std::vector<Change> changes;
   size_t unchanged = 0, bytes = 0;
   std::vector<std::string> lease_gone;
@@ -78,15 +117,12 @@ class Planner {
         revive_(c.on("revive")),
         include_leased_(c.on("include-leased")) {}
 
-  Plan make() {
+  Plan make(std::optional<Archived> archived) {
     pb::RangeResponse reply;
     must(probe(0, reply));
     plan_.from = reply.header().revision();
-    if (to_ > plan_.from)
-      fail(kExitError,
-           "revision " + std::to_string(to_) + " is in the future: the store is at " + std::to_string(plan_.from));
-    Listing then(client_, prefix_, to_, check_), now(client_, prefix_, plan_.from, check_);
-    while (then.front() || now.front()) step(then, now);
+    plan_.to = archived ? archived->revision : to_;
+    archived ? compare_with(*archived) : compare_with_history();
     plan_deletions();
     compare_modified();
     std::sort(plan_.changes.begin(), plan_.changes.end(),
@@ -95,6 +131,29 @@ class Planner {
   }
 
  private:
+  void compare_with_history() {
+    if (to_ > plan_.from)
+      fail(kExitError,
+           "revision " + std::to_string(to_) + " is in the future: the store is at " + std::to_string(plan_.from));
+    Listing then(client_, prefix_, to_, check_), now(client_, prefix_, plan_.from, check_);
+    while (then.front() || now.front()) step(then, now);
+  }
+
+  // The archive may be of another cluster, so equal mod revisions prove nothing.
+  void compare_with(Archived& archived) {
+    check_ = [](const grpc::Status& status) { must(status); };
+    for (Listing now(client_, prefix_, plan_.from, check_); now.front(); now.pop()) {
+      if (!archived.keys.contains(now.front()->key())) created_.push_back(now.front()->key());
+      if (created_.size() == Bulk::kReadKeysMax) plan_deletions();
+    }
+    for (auto it = archived.keys.begin(); it != archived.keys.end();) {
+      std::vector<std::string> keys;
+      for (; it != archived.keys.end() && keys.size() < Bulk::kReadKeysMax; ++it) keys.push_back(it->first);
+      const std::vector<Bulk::Found> now = bulk_.read(keys, plan_.from, check_);
+      for (size_t i = 0; i < keys.size(); ++i) compare(archived.keys.at(keys[i]), now[i]);
+    }
+  }
+
   grpc::Status probe(int64_t revision, pb::RangeResponse& reply) {
     return client_.call<pb::KV>(&pb::KV::Stub::Range, keys_with(prefix_, revision, 1), &reply, true);
   }
@@ -144,7 +203,8 @@ class Planner {
     if (is_compacted(status)) fail_if_a_key_lacks_history();
     if (is_compacted(status))
       fail(kExitError, "revision " + std::to_string(to_) + " has been compacted: the oldest available revision is " +
-                           std::to_string(oldest_revision()) + ". Nothing was written. A backup may have older data");
+                           std::to_string(oldest_revision()) +
+                           ". Nothing was written. A backup may have older data; see --from-archive");
     must(status);
   }
 
@@ -219,7 +279,7 @@ class Planner {
   const std::string prefix_;
   const int64_t to_;
   const bool revive_, include_leased_;
-  const Bulk::Check check_ = [this](const grpc::Status& status) { check(status); };
+  Bulk::Check check_ = [this](const grpc::Status& status) { check(status); };
   std::vector<std::string> modified_;  // existed then and were written since, perhaps with the same value
   std::vector<std::string> created_;   // did not exist then
   std::map<int64_t, bool> leases_ = {{0, true}};
@@ -230,6 +290,13 @@ void check_flags(const Context& c) {
   if (c.on("all-keys") && c.given("prefix")) fail(kExitBadArgs, "--prefix and --all-keys are mutually exclusive");
   // An unset variable of a script must not roll back the whole store.
   if (!c.on("all-keys") && c.text("prefix").empty()) fail(kExitBadArgs, "specify a non-empty --prefix, or --all-keys");
+  reject_empty(c, "from-archive");
+  if (c.given("from-archive") && goal_of(c).is_latest()) fail(kExitBadArgs, "specify --to-time or --to-rev");
+  if (c.given("from-archive")) return;
+  for (const Flag& flag : c.command().own_flags())
+    if (flag.changed && (flag.name.starts_with("s3-") || flag.name.ends_with("-file") || flag.name == "to-time" ||
+                         flag.name == "timeline" || flag.name == "backup-name"))
+      fail(kExitBadArgs, "--" + flag.name + " needs --from-archive");
   if (c.number("to-rev") < 1)
     fail(kExitBadArgs, "--to-rev needs a revision of 1 or more; `get -w json` shows revisions");
 }
@@ -241,6 +308,13 @@ WriteOutcome dry_run(const Plan& plan, bool json) {
     if (!json) printf("%s %s\n", change.value ? "put" : "delete", go_quote(change.key).c_str());
   }
   return outcome;
+}
+
+void preview(const Plan& plan, FILE* out) {
+  std::map<std::string, std::vector<std::string>> keys;
+  for (const Change& change : plan.changes)
+    keys[!change.value ? "delete" : change.mod_revision == 0 ? "add" : "change"].push_back(change.key);
+  for (const auto& [action, names] : keys) fprintf(out, "To %s: %s\n", action.c_str(), summarize_keys(names).c_str());
 }
 
 // An endpoint's URL may have "user:password@", which is not used.
@@ -289,7 +363,7 @@ void print_undo_command(const Context& c, const Plan& plan, bool json) {
 
 void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, bool json) {
   const bool is_dry_run = c.on("dry-run");
-  const auto to = static_cast<long long>(c.number("to-rev"));
+  const auto to = static_cast<long long>(plan.to);
   if (json) {
     printf(
         "{\"dryRun\":%s,\"toRevision\":%lld,\"undoRevision\":%lld,\"put\":%zu,\"deleted\":%zu,\"unchanged\":%zu,"
@@ -319,7 +393,18 @@ void rollback(Context& c) {
   check_flags(c);
   Client client = make_bulk_client(c);
   const bool json = wants_json(c);
-  Plan plan = Planner(c, client).make();
+  std::optional<Archived> archived;
+  if (c.given("from-archive")) {
+    begin_result(c, backup::Reason::kError);
+    Result<Archived> read = read_archived(c);
+    if (!read.is_ok()) fail_backup(read.status());
+    archived = *std::move(read);
+  }
+  Plan plan = Planner(c, client).make(std::move(archived));
+  if (c.given("from-archive") && !plan.changes.empty()) {
+    preview(plan, json ? stderr : stdout);
+    if (!c.on("dry-run") && !c.on("yes")) confirm();
+  }
   WriteOutcome outcome;
   if (c.on("dry-run")) {
     outcome = dry_run(plan, json);
@@ -331,7 +416,9 @@ void rollback(Context& c) {
   }
   report(c, plan, outcome, json);
   outcome.report_failures();
-  if (!outcome.complete()) leave(kExitError);
+  if (outcome.complete()) return write_result("{" + outcome.json_fields() + "}");
+  record_failure(kExitError, "some keys were not rolled back");
+  leave(kExitError);
 }
 
 }  // namespace
@@ -348,7 +435,12 @@ void add_rollback_verb(Command& root) {
       .flag(Kind::kBool, "revive", "false", "also restore keys whose lease no longer exists, without a lease")
       .flag(Kind::kBool, "include-leased", "false", "also change keys attached to live leases, such as locks")
       .flag(Kind::kBool, "dry-run", "false", "list the changes without writing anything")
+      .flag(Kind::kString, "from-archive", "",
+            "read the earlier keys from the archive at this URL, which outlasts compactions")
+      .flag(Kind::kString, "backup-name", "", "the --name of the archive, if the URL has several")
+      .flag(Kind::kBool, "yes", "false", "with --from-archive: do not ask for confirmation")
       .exact_arguments(0);
+  add_point_flags(add_key_flag(add_store_flags(*root.child("rollback"))));
 }
 
 }  // namespace fairlead::ctl

@@ -302,3 +302,15 @@ def test_a_response_without_a_status_is_retried(work):
                 frames.read(int.from_bytes(header[:3], "big"))
             connection.sendall(b"\0\0\1\1\5" + header[5:] + b"\x88")  # HEADERS with only :status 200, which end the stream
             command.wait_for_log("retrying")
+
+
+def test_promotions_can_be_limited_to_a_timeline_and_a_lost_source(pair):
+    pair.replicate().stop()
+    promote = "promote", "--force", f"--from={pair.source.endpoints}"
+    assert "nothing was changed" in pair.error("switchover", "--yes", "--timeline=abc")
+    assert "the source responds" in pair.target.ctl(*promote, code=1).stderr
+    pair.source.stop()
+    pair.target.ctl(*promote)
+    fence = pair.spawn("replicate", "--fence-only")
+    pair.source.start()
+    assert fence.wait() == 0 and role(pair.source) == "demoted"

@@ -88,7 +88,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
 
   storage::Manifest m;
   m.shared.feature_level = v2_ != nullptr ? state::kLevelV2 : state::kLevelFirst;
-  if (!live_limits_.empty()) m.shared.feature_level = state::kLevelKeep;
+  if (!live_limits_.empty() || !limit_records_.empty()) m.shared.feature_level = state::kLevelKeep;
   m.shared.applied = identity.applied;
   m.shared.applied_term = identity.applied_term;
   m.shared.config = state::encode_cluster_config(identity.config, identity.members, identity.removed);
@@ -113,7 +113,11 @@ Status DirectoryWriter::write_keys() {
   report_.records = 0;
   last_ = {};
   dangling_.clear();
-  if (from_ == nullptr) return {};
+  if (records_ != nullptr) {
+    report_.revision = records_->revision;
+    RETURN_IF_ERROR(records_->for_each_key([this](const mvcc::KeyRecord& record) { return add_key_record(record); }));
+  }
+  if (from_ == nullptr) return close_segment();
   RETURN_IF_ERROR(from_->for_each(bolt::kKeyBucket, [this](auto key, auto value) { return write_key(key, value); }));
   return close_segment();
 }
@@ -147,6 +151,10 @@ Status DirectoryWriter::write_key(std::string_view key, std::string_view value) 
   note_lease(record);
   if (dangling_.size() > kDanglingMax)
     return data_loss("more than " + std::to_string(kDanglingMax) + " keys are attached to leases that do not exist");
+  return add_key_record(record);
+}
+
+Status DirectoryWriter::add_key_record(const mvcc::KeyRecord& record) {
   record_.clear();
   mvcc::append_key_record(record_, record);
   ++report_.records;
@@ -186,6 +194,7 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
     RETURN_IF_ERROR(add(mvcc::SideKind::kLease, mvcc::lease_record_id(lease.id), payload));
   }
   report_.leases = state.leases.size();
+  for (const auto& [key, limit] : limit_records_) RETURN_IF_ERROR(add(mvcc::SideKind::kHistoryLimit, key, limit));
   for (const auto& [key, limit] : live_limits_)
     RETURN_IF_ERROR(add(mvcc::SideKind::kHistoryLimit, key, mvcc::encode_history_limit({.keep = limit.keep})));
   if (state.auth_revision > 0 || state.auth_enabled) {

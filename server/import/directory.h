@@ -50,10 +50,16 @@ class DirectoryWriter {
   Result<Report> write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump, int64_t min_revision = 0);
   // Before write(). With any, the directory begins at the feature level kLevelKeep.
   void set_limits(LimitList limits) { limits_ = std::move(limits); }
+  // Takes the keys from `records` instead, and stores these encoded limits unchanged.
+  void set_records(const Records* records, std::map<std::string, std::string> limits) {
+    records_ = records;
+    limit_records_ = std::move(limits);
+  }
 
  private:
   Status write_keys();
   Status write_key(std::string_view key, std::string_view value);
+  Status add_key_record(const mvcc::KeyRecord& record);
   void note_limit(const mvcc::KeyRecord& record);
   void note_lease(const mvcc::KeyRecord& record);
   Status write_side(const bolt::EtcdState& state, Index applied);
@@ -66,6 +72,8 @@ class DirectoryWriter {
   std::string dir_;
   std::string log_dir_;
   const bolt::Reader* from_;
+  const Records* records_ = nullptr;
+  std::map<std::string, std::string> limit_records_;
   const V2Records* v2_;  // null: none
   Report report_;
   std::set<int64_t> leases_;

@@ -5,6 +5,7 @@
 #include "base/join.h"
 #include "server/bolt/etcd.h"
 #include "server/import/directory.h"
+#include "server/import/public_snapshot.h"
 #include "server/import/v2_bucket.h"
 #include "server/import/v2_snap.h"
 #include "server/storage/segment_format.h"
@@ -121,6 +122,7 @@ struct Content {
   std::unique_ptr<bolt::Reader> reader;  // null: no keys
   bolt::EtcdState state;
   std::optional<V2Records> v2;
+  std::map<std::string, std::string> limit_records;
 };
 
 Result<Content> read_content(const io::World& world, const RestoreArgs& args) {
@@ -143,6 +145,24 @@ Result<Content> read_content(const io::World& world, const RestoreArgs& args) {
   return out;
 }
 
+Result<Content> content_of(const Records& records) {
+  Content out;
+  V2Records v2;
+  for (std::string_view rest = records.metadata; !rest.empty();) {
+    ASSIGN_OR_RETURN(const mvcc::SideRecord record, mvcc::decode_side_record(rest));
+    add_side_record(record, out.state);
+    if (is_v2_record(record.kind)) v2.add(record.kind, record.id, record.payload);
+    if (record.kind == mvcc::SideKind::kHistoryLimit) out.limit_records.emplace(record.id, record.payload);
+  }
+  for (bolt::EtcdLease& lease : out.state.leases) lease.remaining_ttl = 0;
+  // This invalidates the JWTs that were issued after the restored point.
+  if (out.state.auth_enabled) out.state.auth_revision += 1'000'000;
+  out.state.compact_revision = records.compact_revision;
+  RETURN_IF_ERROR(v2.check());
+  if (!v2.empty()) out.v2 = std::move(v2);
+  return out;
+}
+
 // After a bump a client that waits for an index from before learns that the history is cleared.
 Status adjust_tree(const RestoreArgs& args, V2Records& v2) {
   if (!args.reset_auth && args.bump_revision == 0) return {};
@@ -153,14 +173,14 @@ Status adjust_tree(const RestoreArgs& args, V2Records& v2) {
 
 }  // namespace
 
-Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args) {
+Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args, const Records* records) {
   if ((args.bump_revision > 0) != args.mark_compacted)
     return invalid_argument("--mark-compacted required if --revision-bump > 0");
   ASSIGN_OR_RETURN(Identity identity, new_identity(args));
   if (!absent_or_empty(*world.disk, args.data_dir))
     return failed_precondition("data-dir \"" + args.data_dir + "\" not empty or could not be read");
   RETURN_IF_ERROR(check_wal_dir(*world.disk, args));
-  ASSIGN_OR_RETURN(Content content, read_content(world, args));
+  ASSIGN_OR_RETURN(Content content, records != nullptr ? content_of(*records) : read_content(world, args));
   if (args.reset_auth) reset_auth(content.state);
   if (args.disarm) content.state.alarms.clear();
   if (content.v2) RETURN_IF_ERROR(adjust_tree(args, *content.v2));
@@ -168,6 +188,7 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
   RETURN_IF_ERROR(world.disk->make_dirs(args.data_dir));
   DirectoryWriter writer(world, args.data_dir, content.reader.get(), content.v2, args.wal_dir);
   writer.set_limits(std::move(limits));
+  writer.set_records(records, std::move(content.limit_records));
   ASSIGN_OR_RETURN(Report report, writer.write(identity, content.state, args.bump_revision, args.min_revision));
   RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.data_dir)));
   if (!args.wal_dir.empty()) RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.wal_dir)));

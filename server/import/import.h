@@ -18,6 +18,7 @@
 #include "base/status.h"
 #include "server/bolt/reader.h"
 #include "server/io/io.h"
+#include "server/mvcc/record.h"
 
 namespace fairlead::import {
 
@@ -52,7 +53,14 @@ struct RestoreArgs {
   bool disarm = false;       // no alarms
   bolt::OnRead on_read;      // for progress: the file is read twice at least
 };
-Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args);
+// Data from the change stream (docs/formats/change-stream.md).
+struct Records {
+  int64_t revision = 1, compact_revision = -1;
+  std::string metadata;
+  std::function<Status(const std::function<Status(const mvcc::KeyRecord&)>&)> for_each_key;  // in order of position
+};
+// `records`, if given, replace the snapshot file.
+Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args, const Records* records = nullptr);
 
 // Whether `dir` holds an etcd member's data and none of ours.
 bool is_etcd_directory(io::Disk& disk, const std::string& dir);

@@ -139,11 +139,16 @@ void Member::on_role_changed() {
 }
 
 // Moving an address does not move open connections. This repeats, because clients may reconnect before it has moved.
+// It continues for a while if the cluster follows its successor at once, as it does under the operator.
 void Member::disconnect_if_demoted() {
   world_.loop->cancel_timer(std::exchange(disconnect_timer_, 0));
-  if (node_->state().replication().role != state::ClusterRole::kDemoted) return;
+  const state::Replication& replication = node_->state().replication();
+  const bool demoted = replication.role == state::ClusterRole::kDemoted;
+  if (demoted) disconnect_until_ = world_.loop->now() + 900 * io::kSecond;
+  if (replication.primary() || world_.loop->now() >= disconnect_until_) return;
+  const io::Nanos pause = (demoted ? 1 : 5) * io::kSecond;
   client_server_->close_connections_gracefully();
-  disconnect_timer_ = world_.loop->add_timer(world_.loop->now() + io::kSecond, lifetime_.guard([this] {
+  disconnect_timer_ = world_.loop->add_timer(world_.loop->now() + pause, lifetime_.guard([this] {
     disconnect_timer_ = 0;
     disconnect_if_demoted();
   }));

@@ -119,6 +119,7 @@ class Member {
   std::unique_ptr<ResponseBudget> response_budget_;
   std::vector<std::string> plain_metrics_addresses_;  // the metrics listeners without TLS
   io::TimerId disconnect_timer_ = 0;
+  io::Nanos disconnect_until_ = 0;
   Lifetime lifetime_;  // destroyed first, which disables the callbacks that a net::Server's destructor would run
 };
 

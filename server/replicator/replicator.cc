@@ -52,6 +52,17 @@ Status Replicator::catch_up() {
   return attach_and_copy(true);
 }
 
+Status Replicator::fence() {
+  return retry_for(env_, INT64_MAX, [this]() -> Status {
+    RETURN_IF_ERROR(target_.refresh());
+    ASSIGN_OR_RETURN(source_status_, source_.status());
+    RETURN_IF_ERROR(demote_if_superseded());
+    ASSIGN_OR_RETURN(source_status_, source_.status());
+    if (source_status_.role() != ClusterStatus::PRIMARY || target().role() != ClusterStatus::PRIMARY) return {};
+    return unavailable("the source is a primary with another history: stop it, or recreate it as a standby");
+  });
+}
+
 Status Replicator::check() {
   RETURN_IF_ERROR(target_.refresh());
   ASSIGN_OR_RETURN(source_status_, source_.status());

@@ -22,6 +22,8 @@ class Replicator {
   Status run();
   // Takes over from any other replicator, and copies up to the next consistent point. It does not retry.
   Status catch_up();
+  // Waits until both clusters respond, and demotes one if a forced promotion of the other has replaced it.
+  Status fence();
   // Checks that the target can follow the source, without changing either.
   Status check();
   const ClusterStatus& target() const { return target_.status(); }

@@ -53,8 +53,8 @@ Result<bool> Switchover::check() {
   if (is_retryable(source.status()) && target.verified()) {
     if (source_.isolated()) return true;
     return unavailable(std::string(source.status().message()) +
-                       ". The target matched etcd when it was fenced. If all etcd members are stopped, and nobody "
-                       "disarmed the alarm, add --source-isolated");
+                       ". The target matched etcd when it was fenced. If all etcd members are stopped, and the "
+                       "alarm was not disarmed, add --source-isolated");
   }
   RETURN_IF_ERROR(source.status());
   const Status follows = replicator_.check();

@@ -32,6 +32,7 @@ SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
 HTTP, X509, DNS, OS = "base/http", "base/x509", "base/dns", "base/os"
 BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
+ARCHIVE = "ctl/archive"
 
 # folder: what it may use besides itself and base
 LAYERS = {
@@ -89,13 +90,14 @@ LAYERS = {
     "operator/kubectl": [KUBE, CRD],
     "fuzz": [],
     BACKUP: [HTTP, OS],
+    ARCHIVE: [BACKUP, REPLICATOR, STATE, MVCC, "proto"],
     CLI: [BACKUP, BOLT, "proto"],
     CLIENT: [CLI, HTTP, X509, DNS, "proto"],
     DOCTOR: [CLIENT, CLI, HTTP, "proto"],
-    SNAPSHOT: [CLIENT, CLI, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
-    "ctl/replication": [CLIENT, CLI, REPLICATOR, BOLT, STATE, MVCC, "proto"],
+    "ctl/replication": [SNAPSHOT, CLIENT, CLI, ARCHIVE, REPLICATOR, NET, BOLT, STATE, MVCC, "proto"],
     "ctl": ["ctl/v2", "ctl/replication", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],
