@@ -31,3 +31,15 @@ tests:
       - expr: count by (name) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{name="bad"}', value: 3}]
+  - interval: 1m
+    input_series:
+      - {series: 'fairlead_operator_cluster_condition{name="bad",type="Replicating",status="False"}', values: 1x120}
+      - {series: 'fairlead_operator_cluster_condition{name="good",type="Replicating",status="True"}', values: 1x120}
+      - {series: 'fairlead_operator_cluster_condition{name="bad",type="Archiving",status="False"}', values: 1x120}
+      - {series: 'fairlead_operator_cluster_condition{name="good",type="Archiving",status="True"}', values: 1x120}
+      - {series: 'fairlead_operator_archive_last_gap_timestamp_seconds{name="bad"}', values: 6000x120}
+      - {series: 'fairlead_operator_archive_last_gap_timestamp_seconds{name="good"}', values: 0x120}
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples: [{labels: '{name="bad"}', value: 3}]

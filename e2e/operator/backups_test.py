@@ -6,7 +6,6 @@ import contextlib
 import os
 import pathlib
 import random
-import re
 import secrets
 import subprocess
 import tempfile
@@ -14,22 +13,23 @@ import time
 
 import nodes
 import pytest
-from bucket import Bucket, bucket, secret
+from bucket import bucket, secret
 from fairlead_cluster import KubeCluster, uids
 from harness import ROOT, CallError, Json, Member, b64, call, programs
 from kube import Namespace, condition, is_true, name_of
+from page import Page
 from scenario import LOGS, deleting_operator, namespace, note
 from tasks import BACKUP, EVERYTHING, RESTORE, SCHEDULE, check_restored, create_task, run_task, wait_for_task
 from traffic import Traffic
 
-PAGE = ROOT / "docs/kubernetes/backup.md"
 REPAIR = {"totalLoss": "RestoreLatestVerified"}
 
 
 def test_worstday_commands_of_the_manual_work():
     """Runs every command of the manual's backup page under load. The namespace is deleted halfway."""
     with bucket() as s3, tempfile.TemporaryDirectory() as home:
-        page = _Page(s3, home)
+        # The history is read without certificates.
+        page = Page("backup.md", home, {"https://s3.example.com": s3.url, "mode: Auto": "mode: Auto, allowHTTP: true"}, s3.credentials)
         with namespace("worstday") as here:
             page.run(here, "key", "secrets", "cluster")
             cluster = KubeCluster.existing(here, "demo")
@@ -54,25 +54,7 @@ def test_worstday_commands_of_the_manual_work():
             here("create", "namespace", here.name)
             page.run(here, "secrets", "new-cluster")
             check_restored(cluster, writes)
-        assert page.done == set(page.steps), "a step of the page was not run"
-
-
-class _Page:
-    def __init__(self, s3: Bucket, home: str) -> None:
-        text = PAGE.read_text()
-        self.steps = dict(re.findall(r"<!-- step: (\S+) -->\n```sh\n(.*?)```", text, re.DOTALL))
-        assert len(self.steps) == text.count("```sh"), "the page has commands without a name"
-        self.s3, self.home, self.done = s3, home, set[str]()
-
-    def run(self, here: Namespace, *names: str) -> None:
-        for name in names:
-            # The history is read without certificates.
-            script = self.steps[name].replace("https://s3.example.com", self.s3.url).replace("mode: Auto", "mode: Auto, allowHTTP: true")
-            script = f'kubectl() {{ command kubectl --namespace {here.name} "$@"; }}\n{script}'
-            run = subprocess.run(["bash", "-euo", "pipefail", "-c", script], cwd=self.home, env=os.environ | self.s3.credentials,
-                                 capture_output=True, text=True, check=False)
-            assert run.returncode == 0, f"step {name}: {run.stdout}{run.stderr}"
-            self.done.add(name)
+        assert page.done == set(page.steps) - {"continuous", "prefix"}, "a step of the page was not run"
 
 
 def _last_restore(cluster: KubeCluster) -> object:

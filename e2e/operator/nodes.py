@@ -26,7 +26,7 @@ def power(node: str, how: str) -> None:
 
 def signal(pod: Json, name: str) -> None:
     """Sends a signal to the server's process. It is addressed by container ID, so no other process can receive it."""
-    status = next(one for one in pod["status"]["containerStatuses"] if one["name"] == "fairlead")
+    status = next(one for one in pod["status"]["containerStatuses"] if one["name"] in ("fairlead", "archive"))
     container = status["containerID"].removeprefix("containerd://")
     socket = STATE / pod["spec"]["nodeName"] / "containerd.sock"
     subprocess.run(["ctr", "-a", socket, "-n", "k8s.io", "tasks", "kill", "--signal", name, container], check=True)

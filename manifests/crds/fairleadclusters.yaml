@@ -32,6 +32,7 @@ spec:
     - {name: Version, type: string, jsonPath: .status.fairleadVersion}
     - {name: DB size, type: string, jsonPath: .status.dbSize}
     - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+    - {name: Role, type: string, jsonPath: .status.replication.role, priority: 1}
     - {name: Cluster ID, type: string, jsonPath: .status.clusterID, priority: 1}
     - {name: Next, type: string, jsonPath: .status.plan.next, priority: 1}
     schema:
@@ -65,6 +66,12 @@ spec:
               message: "spec.auth requires spec.tls, so that passwords are not sent in plain text"
             - rule: "!has(self.repair) || self.repair.totalLoss == 'Wait' || has(self.backup)"
               message: "repair.totalLoss RestoreLatestVerified requires spec.backup.store"
+            - rule: "!has(self.replication) || !has(self.repair) || self.repair.totalLoss == 'Wait'"
+              message: "with spec.replication, repair.totalLoss must be Wait, because an automatic restore could create a second primary"
+            - rule: "!has(self.replication) || !has(self.replication.source.passwordSecret) || (has(self.tls) && self.tls.mode != 'Off')"
+              message: "a standby of a source with passwords requires spec.tls, because the operator authenticates with a certificate"
+            - rule: "!has(self.replication) || !has(self.replication.source.archive) || has(self.replication.source.archive.store) || has(self.backup)"
+              message: "replication.source.archive requires its own store or spec.backup.store"
             properties:
               replicas:
                 description: Number of voting members. Use 1, 3, 5 or 7. 0 stops all pods and keeps the members and volumes. A change adds or removes members one at a time.
@@ -330,6 +337,90 @@ spec:
                           claimName: {type: string, minLength: 1, maxLength: 253, description: Name of the claim.}
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Directory on the volume.}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret whose entry named key holds a 32-byte encryption key (raw, hex or base64). If unset, backups are not encrypted."}
+                  continuous:
+                    description: Archives every change to the store, so that the cluster can be restored to any second. Set it to {} for the defaults. A change replaces the archiver pod.
+                    type: object
+                    properties:
+                      recoveryWindow:
+                        description: How far back a restore must be able to go. Older files are deleted.
+                        type: string
+                        pattern: '^[1-9][0-9]{0,5}(m|h)$'
+                        default: 168h
+              replication:
+                description: Makes this cluster follow a source whenever it is not a primary. Only a FairleadOperation promotes or demotes a cluster that has data. A change replaces the replicator pod.
+                type: object
+                required: [source]
+                properties:
+                  initialRole:
+                    description: The role while the cluster is empty. With Standby, restoreIfExists uses only volumes. A Primary follows the source only after a switchover.
+                    type: string
+                    enum: [Standby, Primary]
+                    default: Standby
+                  source:
+                    description: The other cluster, or its archive.
+                    type: object
+                    x-kubernetes-validations:
+                    - rule: "[has(self.clusterRef), has(self.endpoints), has(self.archive)].exists_one(given, given)"
+                      message: "exactly one of clusterRef, endpoints and archive must be set"
+                    - rule: "!has(self.archive) || !(has(self.tlsSecret) || has(self.passwordSecret) || has(self.dropV2))"
+                      message: "tlsSecret, passwordSecret and dropV2 do not apply to an archive"
+                    - rule: "!has(self.username) || has(self.passwordSecret)"
+                      message: "username requires passwordSecret"
+                    properties:
+                      clusterRef:
+                        description: A FairleadCluster, which is reached through its client Service.
+                        type: object
+                        required: [name]
+                        properties:
+                          name: {type: string, maxLength: 52, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster.}
+                          namespace: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', description: Defaults to this namespace.}
+                      endpoints:
+                        description: Client URLs of a Fairlead or etcd cluster.
+                        type: array
+                        minItems: 1
+                        maxItems: 16
+                        items: {type: string, maxLength: 512, pattern: '^https?://[^/,$ ]+:[0-9]+$'}
+                      archive:
+                        description: The continuous backup of another cluster.
+                        type: object
+                        required: [path]
+                        properties:
+                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory relative to the store's prefix: NAMESPACE/NAME for a FairleadCluster."}
+                          store:
+                            description: The store that contains the archive. Defaults to the cluster's spec.backup.store, and has the same fields.
+                            type: object
+                            x-kubernetes-validations:
+                            - rule: "has(self.s3) != has(self.volume)"
+                              message: "exactly one of s3 and volume must be set"
+                            properties:
+                              s3:
+                                type: object
+                                required: [bucket]
+                                x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyID) || !has(self.serverSideEncryption) || self.serverSideEncryption != 'AES256'"
+                                  message: "kmsKeyID requires serverSideEncryption aws:kms"
+                                properties:
+                                  bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$'}
+                                  prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
+                                  endpoint: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$'}
+                                  region: {type: string, maxLength: 63}
+                                  proxy: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$'}
+                                  credentialsSecret: {type: string, minLength: 1, maxLength: 253}
+                                  caSecret: {type: string, minLength: 1, maxLength: 253}
+                                  addressingStyle: {type: string, enum: [auto, path, virtual]}
+                                  serverSideEncryption: {type: string, enum: [AES256, "aws:kms", "aws:kms:dsse"]}
+                                  kmsKeyID: {type: string, minLength: 1, maxLength: 2048}
+                              volume:
+                                type: object
+                                required: [claimName]
+                                properties:
+                                  claimName: {type: string, minLength: 1, maxLength: 253}
+                                  prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
+                              encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
+                      tlsSecret: {type: string, minLength: 1, maxLength: 253, description: "Secret in this namespace with ca.crt, tls.crt and tls.key for the source, such as a copy of its NAME-client."}
+                      passwordSecret: {type: string, minLength: 1, maxLength: 253, description: Secret in this namespace whose key password is that of username.}
+                      username: {type: string, maxLength: 253, pattern: '^[^$]+$', description: A user with the root role on the source. Defaults to root.}
+                      dropV2: {type: boolean, description: "Accepts an etcd source with v2 keys, which are not copied."}
               repair:
                 type: object
                 properties:
@@ -432,6 +523,10 @@ spec:
                         x-kubernetes-validations:
                         - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
                           message: "only one source may be set: backup, dataVolume, or store and path"
+                        - rule: "[has(self.time), has(self.revision), has(self.backup) || has(self.dataVolume)].filter(given, given).size() <= 1"
+                          message: "time and revision exclude each other, and do not apply to backup or dataVolume"
+                        - rule: "!has(self.timeline) || !(has(self.backup) || has(self.dataVolume))"
+                          message: "timeline does not apply to backup or dataVolume"
                         properties:
                           backup: {type: string, minLength: 1, maxLength: 63}
                           store:
@@ -466,6 +561,9 @@ spec:
                               encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
                           path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                           dataVolume: {type: string, minLength: 1, maxLength: 253}
+                          time: {type: string, format: date-time}
+                          revision: {type: integer, format: int64, minimum: 1}
+                          timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$'}
                       users:
                         type: string
                         enum: [Keep, Reset]
@@ -554,6 +652,25 @@ spec:
               fairleadVersion: {type: string, maxLength: 64, description: Lowest version of Fairlead among the members.}
               operatorLease: {type: string, maxLength: 320, description: "Namespace and name of the operator's Lease. If the Lease is not being renewed, this status is stale."}
               dbSize: {type: string, maxLength: 64, description: Largest database size among the members.}
+              replication:
+                description: The cluster's role in replication. Lags are refreshed once a minute.
+                type: object
+                properties:
+                  role: {type: string, maxLength: 16, description: "Primary, Standby or Demoted."}
+                  timeline: {type: string, maxLength: 16, description: Identifies the current history. Every promotion starts a new timeline.}
+                  lagSeconds: {type: integer, format: int64, description: Age of the standby's data.}
+                  lagRevisions: {type: integer, format: int64, description: Number of revisions that the standby lacked at the last contact.}
+              archive:
+                description: The continuous backup, as last reported by the archiver. It is refreshed once a minute.
+                type: object
+                properties:
+                  pod: {type: string, maxLength: 63, description: Name of the archiver pod.}
+                  location: {type: string, maxLength: 2048, description: URL of the archive.}
+                  firstRecoverableTime: {type: string, format: date-time, description: Earliest time that can be restored.}
+                  lastRecoverableTime: {type: string, format: date-time, description: Latest time that can be restored.}
+                  lagSeconds: {type: integer, format: int64, description: Writes up to this old may be missing from the store.}
+                  gaps: {type: integer, format: int64, description: Number of periods between those times that cannot be restored.}
+                  lastGapTime: {type: string, format: date-time, description: End of the newest gap.}
               lastRestore:
                 description: The last restore. Writes between snapshotTime and time are not in the cluster.
                 type: object
@@ -602,6 +719,7 @@ spec:
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
                         leftBehind: {type: boolean, description: True if the pod cannot be scheduled with its volume under the new spec.scheduling. It keeps the previous constraints until the operator replaces the member.}
                         outside: {type: boolean, description: True for a member of the existing cluster that spec.bootstrap.joinExisting joins. The operator does not run it.}
+                  lostTimeline: {type: string, maxLength: 16, description: Timeline of a source that must be demoted after a forced promotion.}
                   formerMembers:
                     description: Removed members. They are listed until some time after their objects are cleaned up.
                     type: array

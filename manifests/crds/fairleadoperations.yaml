@@ -44,8 +44,8 @@ spec:
             x-kubernetes-validations:
             - rule: "self == oldSelf"
               message: "an operation cannot be changed: delete it and create another one"
-            - rule: "[has(self.moveLeader), has(self.replaceMember), has(self.recoverQuorum), has(self.rotateCertificates)].exists_one(task, task)"
-              message: "exactly one of moveLeader, replaceMember, recoverQuorum and rotateCertificates must be set"
+            - rule: "[has(self.moveLeader), has(self.replaceMember), has(self.recoverQuorum), has(self.rotateCertificates), has(self.switchover), has(self.abortSwitchover), has(self.promote)].exists_one(task, task)"
+              message: "exactly one of moveLeader, replaceMember, recoverQuorum, rotateCertificates, switchover, abortSwitchover and promote must be set"
             properties:
               clusterRef:
                 type: object
@@ -88,8 +88,29 @@ spec:
               rotateCertificates:
                 description: Rotates the CA and reissues the member and client certificates. The old CA remains trusted for twice spec.tls.overlap. Requires spec.tls.mode Auto.
                 type: object
+              switchover:
+                description: Makes this standby the primary and demotes its source, without losing writes.
+                type: object
+                required: [timeline]
+                properties:
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The cluster's status.replication.timeline. The operation does nothing on a later one, so it can stay in Git."}
+                  timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: Time after which the switchover is rolled back.}
+                  sourceIsolated: {type: boolean, description: "Confirms that clients cannot reach an etcd source, instead of waiting for it to stop."}
+              abortSwitchover:
+                description: Cancels an unfinished switchover to this standby, so that its source accepts writes again.
+                type: object
+                required: [timeline]
+                properties:
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+              promote:
+                description: Makes this standby the primary after its source was lost. Fails while the source responds.
+                type: object
+                required: [timeline, acceptDataLoss]
+                properties:
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+                  acceptDataLoss: {type: boolean, enum: [true], description: Confirms that writes that the standby has not received will be lost.}
               ttlSecondsAfterFinished:
-                description: Number of seconds after which a finished operation is deleted.
+                description: Number of seconds after which a finished operation is deleted. One with a timeline stays until that timeline has ended.
                 type: integer
                 format: int32
                 minimum: 0

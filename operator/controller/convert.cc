@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "base/units.h"
 #include "operator/controller/container_status.h"
+#include "operator/controller/jobs.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/results.h"
 #include "operator/controller/volumes.h"
@@ -83,6 +84,11 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.restores_earlier_data = c.spec.restore_if_exists || out.restores_total_loss;
   out.deletion_protection = c.spec.deletion_protection;
   out.reclaim = c.spec.reclaim;
+  out.archives = c.spec.continuous.has_value();
+  if (const std::optional<crd::ReplicationSpec>& r = c.spec.replication) {
+    out.source = r->source.archive_path.empty() ? plan::SourceKind::kCluster : plan::SourceKind::kArchive;
+    out.starts_as_standby = r->starts_as_standby;
+  }
   out.journal = c.status.journal;
   return out;
 }
@@ -185,6 +191,15 @@ crd::ClusterStatus make_status(const plan::Report& report, const plan::Journal& 
   s.selector = cluster_selector(previous.meta.name);
   s.operator_lease = previous.status.operator_lease;
   s.leader = report.leader;
+  s.replication = report.replication;
+  s.archive = report.archive;
+  // The recoverable times matter most when the archiver is down, too.
+  if (s.archive && s.archive->pod.empty() && previous.status.archive &&
+      previous.status.archive->location.starts_with(
+          store_url(crd::json_of(previous.spec.store), previous.meta.name_space))) {
+    s.archive = previous.status.archive;
+    s.archive->pod.clear();
+  }
   s.quorum = std::to_string(report.ready_replicas) + "/" + std::to_string(report.voters) + " (needs " +
              std::to_string(plan::quorum(report.voters)) + ")";
   s.version = report.version;

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "operator/controller/agents.h"
 #include "operator/controller/certificates.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/objects.h"
+#include "operator/controller/requests.h"
 #include "operator/controller/restores.h"
 #include "operator/controller/results.h"
 #include "operator/controller/volumes.h"
@@ -195,6 +197,16 @@ class Executor {
     return Json();
   }
 
+  Result<Json> run(const plan::CreateAgent& a) { return create(kube::gvr::kPods, agent_pod(view_, a)); }
+  Result<Json> run(const plan::DeleteAgent& a) { return remove(kube::gvr::kPods, a, false); }
+  // The operation is read again, because one that has finished must not get another Job.
+  Result<Json> run(const plan::CreateRoleJob& a) {
+    ASSIGN_OR_RETURN(const auto all, list_referring(api_, gvr::kOperations, kube::key_of(view_.cluster)));
+    for (const Json& operation : all)
+      if (kube::uid_of(operation) == a.uid && kube::resource_version_of(operation) == a.resource_version)
+        return create(gvr::kJobs, role_job(view_, operation));
+    return moved_on("FairleadOperation " + a.name);
+  }
   Result<Json> run(const plan::DeleteMember& a) { return remove(gvr::kMembers, a, false); }
   Result<Json> run(const plan::DeleteVolume& a) {
     RETURN_IF_ERROR(pod_gone(a.name.substr(plan::volume_name("").size()), ""));

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/http/client.h"
 #include "operator/controller/read_discovery_url.h"
 #include "operator/kube/leader_api.h"
 #include "operator/member/member.h"
@@ -34,6 +35,12 @@ class LeaderClient : public member::Client {
   Status set_auth(const member::Target& voter, const std::string& password) override {
     RETURN_IF_ERROR(api_.permit());
     return members_->set_auth(voter, password);
+  }
+  std::string archiver_status(const member::Target& pod) override {
+    const auto deadline = http::Clock::now() + std::chrono::milliseconds(member::kCallTimeoutMs);
+    return http::Client()
+        .send({.url = "http://" + pod.endpoint + "/status", .deadline = deadline, .response_bytes_max = 16 << 10})
+        .body;
   }
   // Reads the size from a v2 discovery URL, and fails if a member of that cluster is not in `names`.
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {

@@ -9,6 +9,19 @@
 namespace fairlead::ops {
 namespace {
 
+void add_agents(const kube::ObjectKey& cluster, const ClusterFacts& f, prometheus::Registry& registry) {
+  const auto set = [&](const char* name, const char* help, int64_t ms) {
+    auto& family = prometheus::BuildGauge().Name(name).Help(help).Register(registry);
+    family.Add({{"namespace", cluster.ns}, {"name", cluster.name}}).Set(static_cast<double>(ms) / 1000);
+  };
+  if (f.replication.role == plan::Role::kStandby)
+    set("fairlead_operator_replication_lag_seconds", "Age of a standby's data.", f.replication.lag_ms);
+  if (!f.archive || f.archive->last_ms == 0) return;
+  set("fairlead_operator_archive_first_timestamp_seconds", "First recoverable time.", f.archive->first_ms);
+  set("fairlead_operator_archive_last_timestamp_seconds", "Last recoverable time.", f.archive->last_ms);
+  set("fairlead_operator_archive_last_gap_timestamp_seconds", "End of the newest gap, or 0.", f.archive->last_gap_ms);
+}
+
 void add_schedule(const ScheduleMetrics& f, prometheus::Registry& registry) {
   const auto set = [&](const char* name, const char* help, int64_t value) {
     prometheus::BuildGauge()
@@ -100,6 +113,7 @@ std::string Metrics::scrape(const Sources& sources) const {
       more.insert(labels.begin(), labels.end());
       return more;
     };
+    add_agents(key, f, now);
     members.Add(with({{"state", "healthy"}})).Set(f.members_healthy);
     members.Add(with({{"state", "unhealthy"}})).Set(f.members - f.members_healthy);
     for (const auto& [type, status] : f.conditions) conditions.Add(with({{"type", type}, {"status", status}})).Set(1);

@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "base/text.h"
+#include "operator/controller/agents.h"
 #include "operator/controller/certificates.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/nodes.h"
@@ -163,7 +164,7 @@ Status observe_auth(kube::Api& api, member::Client& members, const ObjectKey& ke
     }
   }
   // Logging in costs the members time: only when it is not known yet.
-  const bool known = o.auth.credential == o.cluster.journal.credential;
+  const bool known = o.auth.credential == o.cluster.journal.credential || o.replication.role == plan::Role::kStandby;
   for (const member::Target& target : view->targets) {
     const plan::JournalMember* m = plan::find_journal_member(o.cluster.journal, target.name);
     if (m == nullptr || !plan::serves(o, *m)) continue;
@@ -297,6 +298,8 @@ void ask_members(member::Client& members, View* view) {
   o.member_list = {};
   const member::Round round = members.ask(o.cluster.uid, view->targets, o.now_ms);
   name_running_members(round, view);
+  o.replication = round.replication;
+  ask_archiver(members, view);
   for (size_t i = 0; i < round.answers.size(); ++i) {
     const member::Answer& a = round.answers[i];
     if (a.answered && is_stranger(*view, a.name)) continue;
@@ -330,6 +333,7 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   o.cluster = to_plan(view->parsed, options.defaults);
   o.cluster.ignores_earlier_data =
       kube::string_at(view->cluster, {"metadata", "annotations", "fairlead.io/ignore-earlier-data"}) == "true";
+  o.cluster.deleted_ms = time_at(view->cluster, {"metadata", "deletionTimestamp"});
   view->parsed.status.operator_lease = options.defaults.lease;
   view->defaults = std::move(options.defaults);
 
@@ -366,6 +370,7 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   RETURN_IF_ERROR(observe_certificates(api, key, view));
   RETURN_IF_ERROR(observe_requests(api, key, view));
   RETURN_IF_ERROR(observe_restores(api, key, view));
+  RETURN_IF_ERROR(observe_agents(api, key, view));
   RETURN_IF_ERROR(observe_registry(api, members, key, view));
   choose_targets(pods, view);
   choose_running_members(view);

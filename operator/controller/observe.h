@@ -31,6 +31,7 @@ struct View {
   std::map<std::string, kube::Json> members;  // FairleadMembers by name
   std::map<std::string, kube::Json> requests;  // FairleadOperations by name
   std::vector<member::Target> targets;         // the members that were asked
+  member::Target archiver;                     // has no endpoint unless the pod runs
   struct Restore {
     kube::Json object;
     RestoreSource source;

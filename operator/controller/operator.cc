@@ -2,6 +2,7 @@
 
 #include <chrono>
 
+#include "operator/controller/agents.h"
 #include "operator/controller/log.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/requests.h"
@@ -44,6 +45,7 @@ void Operator::start() {
   for (const kube::Gvr& kind : {gvr::kOperations, gvr::kRestores, gvr::kBackups, gvr::kSchedules})
     add_informer(kind, "");
   add_informer(gvr::kJobs, kLabelJobOf);
+  add_informer(kube::gvr::kPods, kLabelAgentOf);
   for (const auto& informer : informers_) informer->start();
   for (int i = 0; i < options_.workers; ++i) {
     busy_since_.push_back(std::make_unique<std::atomic<int64_t>>(0));
@@ -78,14 +80,15 @@ std::string Operator::unhealthy() const {
 // The key of the cluster that an object belongs to: its reference, its label, or itself.
 bool Operator::wake(const std::shared_ptr<const kube::Json>& object) {
   const auto labels = kube::labels_of(*object);
-  const auto label = labels.find(kLabelCluster);
+  const auto label = labels.find(labels.contains(kLabelAgentOf) ? kLabelAgentOf : kLabelCluster);
   kube::ObjectKey key = kube::key_of(*object);
   const std::string kind = kube::string_at(*object, {"kind"});
   const auto wake_backups = [&](const std::string& cluster) {
     return queue_.add(std::string(kBackupsOf) + key.ns + "/" + cluster);
   };
   if (kind == crd::kBackupKind || kind == crd::kScheduleKind) return wake_backups(referenced_cluster(*object));
-  if (const auto job = labels.find(kLabelJobOf); job != labels.end()) return wake_backups(job->second);
+  if (const auto job = labels.find(kLabelJobOf); job != labels.end() && kind != "Pod")
+    return wake_backups(job->second);
   if (kind == crd::kClusterKind && reconciler_.backups().has_schedules(key) && !wake_backups(key.name)) return false;
   if (kind == crd::kOperationKind || kind == crd::kRestoreKind || kind == crd::kMemberKind) {
     key.name = referenced_cluster(*object);

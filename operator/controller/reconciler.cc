@@ -55,9 +55,14 @@ std::string rules_text(const std::vector<int>& rules) {
   return text;
 }
 
-// Equal but for sizes, which move with every write of a client.
+// Equal but for sizes and lags, which move with every write of a client.
 bool equal_but_sizes(Json a, Json b) {
-  for (Json* s : {&a, &b}) s->erase("dbSize");
+  for (Json* s : {&a, &b}) {
+    s->erase("dbSize");
+    for (const char* part : {"replication", "archive"})
+      for (const char* field : {"lagSeconds", "lagRevisions", "lastRecoverableTime"})
+        if (s->contains(part)) (*s)[part].erase(field);
+  }
   return a == b;
 }
 
@@ -233,7 +238,8 @@ Outcome Reconciler::round(const kube::ObjectKey& key, uint64_t events, Memory* m
   if (outcome.status.is_ok() && !reported.is_ok()) outcome.status = reported;
   const bool settled = outcome.status.is_ok() && !decision.action && decision.report.requests.empty() &&
                        outcome.requeue_after_ms == kSettledPeriodMs;
-  if (settled && kube::at(view.cluster, {"status"}) == crd::to_json(status)) {
+  if (const Json& live = kube::at(view.cluster, {"status"});
+      settled && live.is_object() && equal_but_sizes(live, crd::to_json(status))) {
     memory->settled = seen;
     memory->settled_events = events;
   }
@@ -323,6 +329,8 @@ Status Reconciler::report(const View& view, const Json& cluster, const crd::Clus
                           const plan::Decision& decision, Memory* memory) {
   memory->facts.members = static_cast<int>(status.members.size());
   memory->facts.members_healthy = status.ready_replicas;
+  memory->facts.replication = status.replication;
+  memory->facts.archive = status.archive;
   memory->facts.conditions.clear();
   for (const crd::Condition& c : status.conditions) memory->facts.conditions[c.type] = c.status;
 

@@ -42,6 +42,8 @@ struct ClusterFacts {
   std::map<std::string, std::string> conditions;  // type -> True, False, Unknown
   int members = 0;
   int members_healthy = 0;
+  plan::ReplicationState replication;
+  std::optional<plan::ArchiveState> archive;
 };
 
 class Reconciler {

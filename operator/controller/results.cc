@@ -37,7 +37,7 @@ void read_result(const Json& result, plan::Job* job) {
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});
   job->has_v2 = int_at(restored, {"v2Index"}) > 0;
   const bool complete = job->task == plan::Task::kSave ? !job->snapshot.sha256.empty() : job->snapshot.restored;
-  if (complete || job->task == plan::Task::kDelete) {
+  if (complete || job->task == plan::Task::kDelete || job->task == plan::Task::kChangeRole) {
     job->state = {Progress::kDone, kComplete, ""};
   } else {
     job->state = {Progress::kFailed, "JobFailed", "the Job's pod was deleted or did not write a result"};
@@ -61,6 +61,12 @@ Json result_of(const Json& pod) {
     return Json{{"message", string_at(state, {"reason"}) + ": " + string_at(state, {"message"})}};
   };
   if (!string_at(pod, {"status", "reason"}).empty()) return problem(at(pod, {"status"}));  // evicted
+  // This has no reason, because a damaged archive does not show that the backup is damaged.
+  const Json& replay = main_container(at(pod, {"status", "initContainerStatuses"}), "replay");
+  if (string_at(replay, {"name"}) == "replay" && int_at(replay, {"state", "terminated", "exitCode"}) != 0) {
+    const Json result = Json::parse(string_at(replay, {"state", "terminated", "message"}), nullptr, false);
+    return {{"message", "cannot replay the archive: " + string_at(result, {"message"})}};
+  }
   if (const Json& container = task_container(pod); container.is_object()) {
     if (const Json& ended = at(container, {"state", "terminated"}); ended.is_object()) {
       Json result = Json::parse(string_at(ended, {"message"}), nullptr, false);

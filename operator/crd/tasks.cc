@@ -16,6 +16,14 @@ void map_fields(Fields& f, plan::Request& q) {
     if (!f.input(key).is_null()) q.kind = kind;
   }
   if (!f.input("spec.rotateCertificates").is_null()) q.kind = kRotateCertificates;
+  for (const auto& [kind, key] : {std::pair{kSwitchover, "spec.switchover.timeline"},
+                                  {kAbortSwitchover, "spec.abortSwitchover.timeline"},
+                                  {kPromote, "spec.promote.timeline"}}) {
+    f.hex_id(key, q.timeline);
+    if (!f.input(key).is_null()) q.kind = kind;
+  }
+  f.seconds("spec.switchover.timeoutSeconds", q.timeout_ms);
+  f.field("spec.switchover.sourceIsolated", q.source_isolated);
   f.time("metadata.creationTimestamp", q.created_ms);
   f.seconds("spec.ttlSecondsAfterFinished", q.kept_ms);
 }

@@ -101,6 +101,21 @@ static void map_fields(Fields& f, Tls& tls) {
     f.reject("issuerRef", "required when spec.tls.mode is CertManager");
 }
 
+static void map_fields(Fields& f, ReplicationSpec& r) {
+  f.choice("initialRole", r.starts_as_standby, std::array{"Primary", "Standby"});
+  f.field("source.clusterRef.name", r.source.name);
+  f.field("source.clusterRef.namespace", r.source.name_space);
+  f.field("source.endpoints", r.source.endpoints);
+  f.field("source.archive.path", r.source.archive_path);
+  f.opaque("source.archive.store", r.source.archive_store);
+  f.field("source.tlsSecret", r.source.tls_secret);
+  f.field("source.passwordSecret", r.source.password_secret);
+  f.field("source.username", r.source.username);
+  f.field("source.dropV2", r.source.drop_v2);
+}
+
+static void map_fields(Fields& f, ContinuousBackup& c) { f.duration("recoveryWindow", c.window_ms); }
+
 void map_fields(Fields& f, ClusterSpec& s) {
   plan::Target& t = s.target;
   map_shared_target(f, t);
@@ -122,6 +137,8 @@ void map_fields(Fields& f, ClusterSpec& s) {
   f.field("deletionProtection", s.deletion_protection, Emit::kAlways);
   f.field("paused", s.paused);
   f.opaque("backup.store", s.store);
+  f.field("backup.continuous", s.continuous);
+  f.field("replication", s.replication);
   f.choice("repair.totalLoss", s.restores_total_loss, std::array{"Wait", "RestoreLatestVerified"}, Emit::kIfSet);
 }
 
@@ -223,6 +240,7 @@ static void map_fields(Fields& f, plan::Journal& j) {
   f.field("foundingUID", j.founding_uid);
   f.field("previousImage", j.previous_image);
   f.field("restoreIDs", j.restore_ids);
+  f.hex_id("lostTimeline", j.lost_timeline);
 }
 
 // ---- status ----
@@ -247,6 +265,26 @@ static void map_fields(Fields& f, MemberSummary& m) {
   f.field("reason", m.reason);
 }
 
+static void map_fields(Fields& f, plan::ReplicationState& s) {
+  std::string timeline = hex(s.timeline());  // as fairleadctl prints it
+  int64_t lag_seconds = s.lag_ms / 1000;
+  const Emit lag = s.role == plan::Role::kStandby ? Emit::kAlways : Emit::kIfSet;
+  f.choice("role", s.role, std::array{"Unknown", "Primary", "Standby", "Demoted"});
+  f.field("timeline", timeline);
+  f.field("lagSeconds", lag_seconds, lag);
+  f.field("lagRevisions", s.lag_revisions, lag);
+}
+
+void map_fields(Fields& f, plan::ArchiveState& s) {
+  f.field("pod", s.pod);
+  f.field("location", s.location);
+  f.time("firstRecoverableTime", s.first_ms);
+  f.time("lastRecoverableTime", s.last_ms);
+  f.seconds("lagSeconds", s.lag_ms);
+  f.field("gaps", s.gaps);
+  f.time("lastGapTime", s.last_gap_ms);
+}
+
 void map_fields(Fields& f, ClusterStatus& s) {
   f.field("observedGeneration", s.observed_generation, Emit::kAlways);
   f.hex_id("clusterID", s.journal.cluster_id.value);
@@ -262,6 +300,8 @@ void map_fields(Fields& f, ClusterStatus& s) {
   f.field("dbSize", s.db_size);
   f.field("members", s.members, Emit::kAlways);
   f.field("operatorLease", s.operator_lease);
+  if (f.reading() || s.replication.timeline() != 0) f.field("replication", s.replication);
+  f.field("archive", s.archive);
   f.field("plan.next", s.plan_next);
   f.field("plan.why", s.plan_why, s.plan_next.empty() ? Emit::kIfSet : Emit::kAlways);
   // This is a summary of intent.lastRestore, so the values read are discarded.

@@ -77,6 +77,30 @@ struct ClientService {  // how clients outside of this Kubernetes come in
   bool operator==(const ClientService&) const = default;
 };
 
+struct ReplicationSource {
+  std::string name, name_space;  // of a FairleadCluster
+  std::vector<std::string> endpoints;
+  std::string archive_path, archive_store;  // The store is canonical text.
+  std::string tls_secret, password_secret;
+  std::string username = "root";
+  bool drop_v2 = false;
+
+  bool operator==(const ReplicationSource&) const = default;
+};
+
+struct ReplicationSpec {
+  bool starts_as_standby = true;
+  ReplicationSource source;
+
+  bool operator==(const ReplicationSpec&) const = default;
+};
+
+struct ContinuousBackup {
+  int64_t window_ms = 168LL * 3'600'000;
+
+  bool operator==(const ContinuousBackup&) const = default;
+};
+
 struct ClusterSpec {
   ClusterSpec() {
     target.replicas = 3;
@@ -95,6 +119,8 @@ struct ClusterSpec {
   bool restore_if_exists = false;
   bool restores_total_loss = false;
   json jobs = json::object();  // pod settings for Jobs
+  std::optional<ReplicationSpec> replication;
+  std::optional<ContinuousBackup> continuous;
 };
 
 struct Condition {
@@ -132,6 +158,8 @@ struct ClusterStatus {
   std::string plan_next;
   std::string plan_why;
   std::string operator_lease;
+  plan::ReplicationState replication;
+  std::optional<plan::ArchiveState> archive;
   std::vector<Condition> conditions;
 };
 
@@ -170,6 +198,7 @@ void map_fields(Fields& f, Cluster& c);
 void map_fields(Fields& f, ClusterSpec& s);
 void map_fields(Fields& f, ClusterStatus& s);
 void map_fields(Fields& f, Condition& c);
+void map_fields(Fields& f, plan::ArchiveState& s);
 void map_fields(Fields& f, Member& m);
 void map_fields(Fields& f, MemberSpec& s);
 void map_fields(Fields& f, MemberStatus& s);

@@ -87,7 +87,8 @@ std::optional<Diagnosis> diagnose(const Target& target) {
                      "kubectl fairlead hibernate --undo -n " + target.ns + " " + target.name,
                      "docs/kubernetes/clusters.md#change-the-size"};
   }
-  for (const char* type : {"Stalled", "Ready", "EarlierData", "SpaceAvailable", "SpecAccepted"})
+  for (const char* type :
+       {"Stalled", "Ready", "EarlierData", "SpaceAvailable", "SpecAccepted", "Replicating", "Archiving"})
     if (is_abnormal(condition(target.cluster, type))) return explain(target, type);
   const Result<Objects> schedules = target.list(kSchedules);
   for (const Json& schedule : schedules.is_ok() ? *schedules : Objects()) {

@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "base/build_info.h"
+#include "base/point_in_time.h"
 #include "base/time.h"
 #include "operator/kubectl/verbs.h"
 
@@ -103,8 +104,20 @@ void add_restore_flags(CLI::App& app, Options& o) {
   app.add_option("--bump-revision", r.bump_revision, "Amount to add to the revision, which makes watchers relist")
       ->check(CLI::Range(int64_t{0}, INT64_MAX));
   add_store_flags(app, o.store);
+  add_text(app, "--to-time", r.time, "Restore the archive to this time: RFC 3339, or like '10m ago'")
+      ->transform([](const std::string& text) {
+        const auto now = std::chrono::system_clock::now().time_since_epoch();
+        const std::optional<int64_t> ms = parse_point_in_time(text, now / std::chrono::milliseconds(1));
+        if (!ms) throw CLI::ValidationError(std::string(kPointInTimeHelp));
+        return format_rfc3339(Timestamp::from_ms(*ms), kSignificantDigits);
+      });
+  app.add_option("--to-rev", r.revision, "Restore the archive to this revision")
+      ->check(CLI::Range(int64_t{1}, INT64_MAX))
+      ->excludes("--to-time");
+  add_text(app, "--timeline", r.timeline, "Timeline of the archive to restore");
   object->excludes(volume);
-  for (CLI::Option* source : {object, volume}) source->excludes("--path", "--bucket", "--claim");
+  for (CLI::Option* source : {object, volume})
+    source->excludes("--path", "--bucket", "--claim", "--to-time", "--to-rev", "--timeline");
 }
 
 void add_move_leader_flags(CLI::App& app, Options& o) {
@@ -128,6 +141,14 @@ void add_recover_quorum_flags(CLI::App& app, Options& o) {
       ->required();
 }
 
+void add_switchover_flags(CLI::App& app, Options& o) {
+  add_task_flags(app, o);
+  add_yes_flag(app, o);
+  app.add_flag("--abort", o.abort, "Cancel an unfinished switchover, so that the source accepts writes again");
+  app.add_flag("--source-isolated", o.source_isolated, "Confirm that clients cannot reach the etcd source")
+      ->excludes("--abort");
+}
+
 void add_report_flags(CLI::App& app, ReportOptions& o) {
   add_text(app, "-o,--output", o.output, "File to create (default: CLUSTER-report-TIME.tar.gz)");
   add_text(app, "--operator-namespace", o.operator_namespace, "Namespace of the operator")->capture_default_str();
@@ -148,6 +169,11 @@ void add_verbs(CLI::App& app, Command& c) {
   add_hibernate_flags(add_verb(app, c, "hibernate", hibernate, "Stop all members and keep their volumes"), c.options);
   add_recover_quorum_flags(
       add_verb(app, c, "recover-quorum", recover_quorum, "Rebuild a cluster from one member's data"), c.options);
+  add_switchover_flags(add_verb(app, c, "switchover", switchover, "Make a standby the primary, without losing writes"),
+                       c.options);
+  CLI::App& force = add_verb(app, c, "promote", promote, "Make a standby the primary after its source was lost");
+  add_task_flags(force, c.options);
+  add_yes_flag(force, c.options);
   add_report_flags(add_verb(app, c, "report", report, "Write a support bundle without secrets"), c.options.report);
 }
 

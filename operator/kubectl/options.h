@@ -24,6 +24,8 @@ struct RestoreOptions {
   // The source is `backup` (a FairleadBackup), `path` (in the backup store) or `data_volume` (a member's PVC). `users`
   // is "Keep" or "Reset", and applies to the snapshot's etcd users and roles.
   std::string backup, path, data_volume, users;
+  std::string time, timeline;            // These and `revision` select a point in an archive.
+  std::optional<int64_t> revision;
   std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;
   bool safety_backup = true;         // backs up the current data first
@@ -48,6 +50,7 @@ struct Options {
   bool verbose = false;                                         // for `why`, which explains the cluster's state
   bool undo = false;                                            // for hibernate: restarts the stopped members
   int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count
+  bool abort = false, source_isolated = false;                  // for switchover
   StoreOptions store;
   RestoreOptions restore;
   ReportOptions report;

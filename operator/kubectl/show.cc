@@ -138,6 +138,13 @@ Result<Exit> status(const Target& target, const Options&) {
                                      {"DB size:", "dbSize"}}) {
     rows.push_back({title, string_at(reported, {field})});
   }
+  if (const Json& r = at(reported, {"replication"}); !r.is_null()) {
+    const std::string lag = r.contains("lagSeconds") ? ", lag " + at(r, {"lagSeconds"}).dump() + " s" : "";
+    rows.push_back({"Role:", string_at(r, {"role"}) + ", timeline " + string_at(r, {"timeline"}) + lag});
+  }
+  if (const Json& a = at(reported, {"archive"}); a.contains("lastRecoverableTime"))
+    rows.push_back(
+        {"Recoverable:", string_at(a, {"firstRecoverableTime"}) + " to " + string_at(a, {"lastRecoverableTime"})});
   rows.push_back({"Last backup:", last_backup(tasks)});
   if (const Json& last = at(reported, {"lastRestore"}); !last.is_null()) {
     rows.push_back({"Last restore:", string_at(last, {"time"}) + " (" + string_at(last, {"location"}) + ")"});

@@ -1,4 +1,4 @@
-// Implements backup, restore, move-leader and recover-quorum. Each creates an object and waits until it is Complete.
+// Implements the commands that create a backup, a restore or an operation, and wait until it is Complete.
 
 #include <iostream>
 #include <random>
@@ -103,12 +103,22 @@ Result<std::string> describe_source(const Target& target, const Options& options
   if (!o.data_volume.empty()) return "the data on volume " + o.data_volume;
   if (o.backup.empty()) {
     const std::string store = options.store.bucket + options.store.claim;
-    return (o.path.empty() ? "the newest good backup" : o.path) + " in " + (store.empty() ? "its backup store" : store);
+    if (o.revision || !o.time.empty())
+      return "the archived data as of " + (o.revision ? "revision " + std::to_string(*o.revision) : o.time);
+    return (o.path.empty() ? "the newest good backup or archived point" : o.path) + " in " +
+           (store.empty() ? "its backup store" : store);
   }
   ASSIGN_OR_RETURN(const Json object, target.api.get(kBackups, {target.ns, o.backup}));
   if (!is_true(object, "Complete"))
     return failed_precondition("backup " + o.backup + " is not complete. " + explanation(object, "Complete"));
   return "backup " + o.backup + " of " + string_at(object, {"status", "snapshot", "time"});
+}
+
+Result<std::string> standby_timeline(const Target& target) {
+  const std::string role = string_at(target.cluster, {"status", "replication", "role"});
+  if (role == "Standby" || role == "Demoted") return string_at(target.cluster, {"status", "replication", "timeline"});
+  return failed_precondition(target.description() +
+                             " is not a standby with a quorum: name the cluster that should become the primary");
 }
 
 Result<std::string> ready_follower(const Json& cluster) {
@@ -129,7 +139,12 @@ Result<Exit> backup(const Target& target, const Options& options) {
 Result<Exit> restore(const Target& target, const Options& options) {
   const RestoreOptions& o = options.restore;
   Json spec = given({{"users", o.users}});
-  spec["source"] = given({{"backup", o.backup}, {"path", o.path}, {"dataVolume", o.data_volume}});
+  spec["source"] = given({{"backup", o.backup},
+                          {"path", o.path},
+                          {"dataVolume", o.data_volume},
+                          {"time", o.time},
+                          {"timeline", o.timeline}});
+  if (o.revision) spec["source"]["revision"] = *o.revision;
   if (o.backup.empty() && o.data_volume.empty()) RETURN_IF_ERROR(choose_store(target, options.store, spec["source"]));
   spec["dryRun"] = o.dry_run;
   spec["safetyBackup"] = o.safety_backup;
@@ -146,6 +161,26 @@ Result<Exit> move_leader(const Target& target, const Options& options) {
   Json spec;
   ASSIGN_OR_RETURN(spec["moveLeader"]["to"], options.member.empty() ? ready_follower(target.cluster) : options.member);
   return perform(target, options, {kOperations, "FairleadOperation", "move-leader", spec});
+}
+
+Result<Exit> switchover(const Target& target, const Options& options) {
+  Json task;
+  ASSIGN_OR_RETURN(task["timeline"], standby_timeline(target));
+  if (options.source_isolated) task["sourceIsolated"] = true;
+  const std::string warning = "This makes " + target.description() + " the primary. Its source stops accepting writes.";
+  if (!options.yes && !options.abort) RETURN_IF_ERROR(confirm(warning, target.name));
+  const Json spec = {{options.abort ? "abortSwitchover" : "switchover", task}};
+  return perform(target, options, {kOperations, "FairleadOperation", options.abort ? "abort" : "switchover", spec});
+}
+
+Result<Exit> promote(const Target& target, const Options& options) {
+  ASSIGN_OR_RETURN(const std::string timeline, standby_timeline(target));
+  const std::string warning = "This makes " + target.description() +
+                              " the primary without its source.\nWrites that it has not received are lost. If the "
+                              "source still serves clients, a lock can have two holders.";
+  if (!options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
+  const Json spec = {{"promote", {{"timeline", timeline}, {"acceptDataLoss", true}}}};
+  return perform(target, options, {kOperations, "FairleadOperation", "promote", spec});
 }
 
 Result<Exit> recover_quorum(const Target& target, const Options& options) {

@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 
+#include "base/join.h"
 #include "base/text.h"
 
 namespace fairlead::local {
@@ -31,10 +32,11 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
     return Status(Code::kPermissionDenied, "local mode runs only fairlead and fairleadctl, not " + name);
   }
   // `lock` and `watch` are excluded, because they execute their arguments.
-  static const std::set<std::string> kCommands = {"snapshot", "get", "put", "del", "endpoint", "member", "status"};
+  static const std::set<std::string> kCommands = {"snapshot", "get",    "put",       "del",        "endpoint",
+                                                  "member",   "status", "replicate", "switchover", "promote"};
   if (words.size() > 1 && kCommands.contains(words[1])) return sandbox.node.bin_directory / "fairleadctl";
   return Status(Code::kPermissionDenied,
-                "local mode runs only the commands snapshot, get, put, del, endpoint, member and status of " + name +
+                "local mode runs only the commands " + join(kCommands, ", ") + " of " + name +
                     "; the command must come before any flag");
 }
 
@@ -186,7 +188,7 @@ std::string translate(std::string_view word, const Words& paths, const std::stri
     out += word[i];
   }
   for (const char* wildcard : {"//0.0.0.0:", "//[::]:"}) out = replace_all(out, wildcard, "//" + ip + ":");
-  return out;
+  return replace_all(out, "--listen-metrics=:", "--listen-metrics=" + ip + ":");
 }
 
 Status check_supported(const Json& container) {

@@ -1,3 +1,4 @@
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include "operator/member/member.h"
 #include "operator/member/registry.h"
 #include "proto/fairlead.grpc.pb.h"
+#include "proto/replication.pb.h"
 #include "proto/rpc.grpc.pb.h"
 
 namespace fairlead::member {
@@ -36,15 +38,17 @@ struct Calls {
   std::unique_ptr<etcdserverpb::Maintenance::Stub> maintenance;
   std::unique_ptr<etcdserverpb::Cluster::Stub> cluster;
   std::unique_ptr<fairleadpb::Probe::Stub> probe;
-  grpc::ClientContext status_context, list_context, write_context;
+  grpc::ClientContext status_context, list_context, write_context, role_context;
   etcdserverpb::StatusResponse status_reply;
   etcdserverpb::MemberListResponse list_reply;
   fairleadpb::WriteProbeResponse write_reply;
-  grpc::Status status_result, list_result, write_result;
+  fairleadpb::ReplicationStatus role_reply;
+  grpc::Status status_result, list_result, write_result, role_result;
   std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::StatusResponse>> status_reader;
   std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::MemberListResponse>> list_reader;
   std::unique_ptr<grpc::ClientAsyncResponseReader<fairleadpb::WriteProbeResponse>> write_reader;
-  static constexpr size_t kCalls = 3;
+  std::unique_ptr<grpc::ClientAsyncResponseReader<fairleadpb::ReplicationStatus>> role_reader;
+  static constexpr size_t kCalls = 4;
 
   void start(const Target& target, std::chrono::system_clock::time_point deadline, grpc::CompletionQueue* queue) {
     const auto channel = open_channel(target);
@@ -62,6 +66,13 @@ struct Calls {
     list_reader->Finish(&list_reply, &list_result, this);
     write_reader = probe->AsyncWrite(&write_context, fairleadpb::WriteProbeRequest(), queue);
     write_reader->Finish(&write_reply, &write_result, this);
+    static const std::string kRoleMethod = "/fairleadpb.Replication/Status";
+    role_context.set_deadline(deadline);
+    role_reader =
+        grpc::TemplatedGenericStub<fairleadpb::ReplicationStatusRequest, fairleadpb::ReplicationStatus>(channel)
+            .PrepareUnaryCall(&role_context, kRoleMethod, {}, queue);
+    role_reader->StartCall();
+    role_reader->Finish(&role_reply, &role_result, this);
   }
 };
 
@@ -124,6 +135,27 @@ void fill(const Calls& calls, const Answer& from, WriteProbe* write) {
   write->fence = calls.write_reply.fence();
 }
 
+void fill(const Calls& calls, plan::ReplicationState* state) {
+  using enum plan::Role;
+  const fairleadpb::ReplicationStatus& reply = calls.role_reply;
+  // A release without this call cannot be anything but a primary.
+  if (calls.role_result.error_code() == grpc::StatusCode::UNIMPLEMENTED && calls.status_result.ok())
+    *state = {.role = kPrimary, .revision = calls.status_reply.header().revision()};
+  if (!calls.role_result.ok()) return;
+  *state = {.role = reply.role() == reply.PRIMARY   ? kPrimary
+                    : reply.role() == reply.STANDBY ? kStandby
+                                                    : kDemoted,
+            .seeding = reply.seeding(),
+            .switchover = reply.switchover() != 0,
+            .revision = reply.revision(),
+            .lag_revisions = reply.lag_revisions(),
+            .lag_ms = reply.lag_ms()};
+  for (const fairleadpb::Timeline& timeline : reply.timelines()) {
+    state->timelines.push_back(timeline.id());
+    state->forced = timeline.forced();
+  }
+}
+
 class GrpcClient : public Client {
  public:
   Round ask(const std::string& scope, const std::vector<Target>& targets, int64_t now_ms) override {
@@ -154,6 +186,7 @@ class GrpcClient : public Client {
         fill(*calls[i], &answer);
         fill(*calls[i], answer, &round.list);
         fill(*calls[i], answer, &round.write);
+        fill(*calls[i], &round.replication);
       } else {
         answer.error = "the pod has no IP address yet";
       }

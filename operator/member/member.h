@@ -17,6 +17,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "operator/plan/replication.h"
 
 namespace fairlead::member {
 
@@ -83,6 +84,7 @@ struct Round {
   std::vector<Answer> answers;  // in the order of the targets
   List list;
   WriteProbe write;
+  plan::ReplicationState replication = {};  // confirmed by a quorum
 };
 
 // What the server checks together with a change (docs/decisions/0005-members-come-and-go.md). Empty or 0: not checked.
@@ -149,6 +151,8 @@ class Client {
                                   int /*size*/) {
     return Status(Code::kUnimplemented, "this client does not support v3 discovery");
   }
+  // Returns the JSON at /status of an archiver pod, or an empty string if the pod does not respond.
+  virtual std::string archiver_status(const Target& /*pod*/) { return ""; }
   // The size of a discovery URL; 0: it has none. An error if a member of its cluster is not among `names`.
   virtual Result<int> discovery_url_size(const std::string& /*url*/, const std::vector<std::string>& /*names*/) {
     return Status(Code::kUnimplemented, "this client does not support v2 discovery");

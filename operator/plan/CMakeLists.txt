@@ -1,6 +1,6 @@
 # Pure: base only, no JSON, no Kubernetes.
 fairlead_library(fairlead_plan
-  COLD_SOURCES report.cc adoption.cc earlier_data.cc rollout.cc spread.cc volumes.cc
+  COLD_SOURCES report.cc adoption.cc agents.cc role_changes.cc earlier_data.cc rollout.cc spread.cc volumes.cc
     auth.cc automatic_restore.cc backups.cc bootstrap.cc certificates.cc discovery.cc failure.cc finalize.cc names.cc
     operation.cc placement.cc plan.cc recovery.cc repair.cc requests.cc restore.cc roll.cc round.cc scale.cc schedule.cc
     services.cc storage.cc takeover.cc transport.cc upkeep.cc view.cc

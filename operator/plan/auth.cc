@@ -16,6 +16,13 @@ void record_credential(Round& r, const std::string& version, const char* reason,
 void reconcile_auth(Round& r) {
   const Auth& auth = r.o.auth;
   if (!auth.wanted && r.journal.credential.empty()) return;
+  if (follows_source(r.o) && r.o.replication.role != Role::kPrimary) {  // It has the users of its source.
+    if (r.journal.credential.empty() || !auth.answered) return;
+    if (!auth.wanted && !auth.enabled) return record_credential(r, "", "AuthEnded", "authentication is disabled");
+    if (r.journal.credential != kNoCredentialYet)
+      record_credential(r, kNoCredentialYet, "AuthPlanned", "spec.auth applies again after a promotion");
+    return;
+  }
   if (!auth.error.empty()) return r.block("", "RootSecretUnusable", auth.error, {20}, true);
   const std::string via = any_voter(r);
   if (!auth.answered || via.empty()) return;  // Other steps report unhealthy members.

@@ -12,6 +12,7 @@ namespace {
 std::string required_restore(const Round& r) {
   const bool first = r.journal.members.empty();
   if (hibernated(r.journal) || (!first && !(r.cluster.restores_total_loss && all_data_lost(r.o)))) return "";
+  if (r.cluster.starts_as_standby && !r.cluster.begins_with_restore) return "";
   if (first && !r.cluster.begins_with_restore && !r.cluster.restores_earlier_data) return "";
   return child_name(r.cluster.name, first ? "bootstrap" : "total-loss",
                     r.journal.token + "/" + std::to_string(r.cluster.generation));

@@ -192,6 +192,20 @@ struct CreateBackup {
   std::string restore;  // whose safety backup it is; empty: the cluster's last one
 };
 
+// ---- replication and continuous backup ----
+
+struct CreateAgent {
+  static constexpr std::string_view kName = "CreateAgent";
+  std::string name;
+  Task task = Task::kReplicate;
+};
+struct DeleteAgent : ObjectRef {
+  static constexpr std::string_view kName = "DeleteAgent";
+};
+struct CreateRoleJob : ObjectRef {  // refers to the FairleadOperation
+  static constexpr std::string_view kName = "CreateRoleJob";
+};
+
 // ---- the end of a member or of the cluster, in this order (rule 9) ----
 
 struct DeleteMember : ObjectRef {
@@ -224,7 +238,7 @@ using Change =
                  DeleteRegistry, AddLearner, PromoteLearner, RemoveMember, UpdateMember, MoveLeader, EnableAuth,
                  DisableAuth, DeleteRequest, DeleteMember, DeleteVolume, ReleaseMember, DeleteBudget,
                  DeleteClientService, DeletePeerService, ReleaseCluster, CreateRestore, DeleteRestore, CreateRestoreJob,
-                 DeleteJob, CreateBackup, LabelVolume, ProtectVolume, Adopt>;
+                 DeleteJob, CreateBackup, LabelVolume, ProtectVolume, Adopt, CreateAgent, DeleteAgent, CreateRoleJob>;
 
 struct Action {
   Change change;
@@ -286,7 +300,9 @@ struct Report {
   std::string fairlead_version;  // likewise
   int64_t db_size_bytes = 0;  // largest that answered
   std::vector<MemberReport> members;
-  std::vector<Condition> conditions;  // always all types of kConditionTypes, in that order
+  std::vector<Condition> conditions;  // all of kConditionTypes, in that order; then those of the agents
+  ReplicationState replication;
+  std::optional<ArchiveState> archive;
   std::vector<RequestReport> requests;  // those that were not finished before
   std::vector<RestoreReport> restores;  // of those, the ones that this round came to
 };

@@ -75,7 +75,7 @@ Condition earlier_data_condition(const Observed& o) {
   add("FairleadBackup ", o.earlier.backup);
   const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
                            journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
-  if (found.empty() || !began_empty || o.cluster.ignores_earlier_data)
+  if (found.empty() || !began_empty || o.cluster.ignores_earlier_data || o.cluster.starts_as_standby)
     return {type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
   return {type, Truth::kTrue, "StartedEmpty",
           "the cluster started empty, but an earlier cluster with this name has data in " + found +

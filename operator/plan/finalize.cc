@@ -104,6 +104,7 @@ void finalize_cluster(Round& r) {
   if (!r.cluster.has_finalizer) return;
   set_restore_status(r, {Progress::kFailed, "Deleting", "the cluster is being deleted"});
   delete_restore_jobs(r);
+  if (!r.acted()) reconcile_agents(r);  // The archiver saves the last changes when it stops.
   if (r.acted()) return;
   for (const Request& q : r.o.requests) {
     if (q.terminating) continue;
@@ -114,6 +115,10 @@ void finalize_cluster(Round& r) {
     return r.act(ReleaseCluster{ref(r.cluster)}, "Orphaned",
                  "deleted with --cascade=orphan; members and data are retained", {9});
   }
+  constexpr TimeMs kRollbackMs = 60'000;
+  if (r.o.replication.role == Role::kStandby && r.o.replication.switchover &&
+      r.o.now_ms - r.cluster.deleted_ms < kRollbackMs)
+    return r.block("", "SwitchoverPending", "waiting up to a minute for the switchover to roll back", {9}, false);
   if (leave_running_cluster(r)) return;
   const std::optional<Reclaim> reclaim = reclaim_after_final_backup(r);
   if (!reclaim) return;

@@ -14,6 +14,7 @@
 #include "base/ids.h"
 #include "base/text.h"
 #include "operator/plan/certificates.h"
+#include "operator/plan/replication.h"
 #include "operator/plan/snapshots.h"
 
 namespace fairlead::plan {
@@ -169,6 +170,7 @@ struct Journal {
   std::vector<std::string> restore_ids;  // spec.id of completed restores, oldest first
   std::string previous_image;            // while the rollout of another image is incomplete
   Move move;
+  uint64_t lost_timeline = 0;  // of a source that a forced promotion replaces; 0 for a drill, which spares the source
 
   bool operator==(const Journal&) const = default;
 };
@@ -192,6 +194,10 @@ struct Cluster {
   bool restores_earlier_data = false;  // spec.bootstrap.restoreIfExists, or implied
   bool ignores_earlier_data = false;   // by an annotation
   bool deletion_protection = false;
+  SourceKind source = SourceKind::kNone;
+  bool starts_as_standby = false;
+  bool archives = false;  // spec.backup.continuous
+  TimeMs deleted_ms = 0;
   Journal journal;
 };
 
@@ -280,6 +286,12 @@ struct Pod {
   std::string image;
   Transport peers = Transport::kPlain, clients = Transport::kPlain;
   std::string unknown_field;  // of spec.scheduling: the API server has dropped it from this pod
+};
+
+struct Agent {
+  Task task = Task::kReplicate;
+  Pod pod;
+  bool current = false;  // It was made from the current spec.
 };
 
 struct Service {
@@ -397,7 +409,15 @@ struct Refusal {
   std::string text;
 };
 
-enum class RequestKind { kMoveLeader, kReplaceMember, kRecoverQuorum, kRotateCertificates };
+enum class RequestKind {
+  kMoveLeader,
+  kReplaceMember,
+  kRecoverQuorum,
+  kRotateCertificates,
+  kSwitchover,
+  kAbortSwitchover,
+  kPromote,
+};
 
 // A FairleadOperation: what somebody asks for once.
 struct Request {
@@ -410,6 +430,12 @@ struct Request {
   TimeMs created_ms = 0;
   TimeMs finished_ms = 0;  // 0: not yet
   TimeMs kept_ms = 0;      // after its end; then it is deleted
+  // These belong to changes of the replication role.
+  uint64_t timeline = 0;
+  TimeMs timeout_ms = 600'000;
+  bool source_isolated = false;
+
+  bool changes_role() const { return kind >= RequestKind::kSwitchover; }
 };
 
 struct Observed {
@@ -433,6 +459,10 @@ struct Observed {
   std::vector<RestoreRequest> restores;  // oldest first
   std::vector<Job> jobs;                 // of the cluster's restores
   std::optional<TaskState> backup;       // of the FairleadBackup that a restore or the cluster's deletion waits for
+  ReplicationState replication;
+  ArchiveState archive;
+  std::vector<Agent> agents;   // oldest first
+  std::vector<Job> role_jobs;  // read only if a request changes the role
   std::vector<Orphan> orphans;
   EarlierData earlier;
   std::vector<Node> nodes;    // those of the members, and a sample of others if members share a node or a zone

@@ -50,6 +50,8 @@ constexpr void (*kSteps[])(Round&) = {adopt_orphans,
                                       record_cluster,
                                       apply_budget,
                                       apply_client_service,
+                                      change_role,
+                                      reconcile_agents,
                                       reconcile_volume_labels,
                                       resize_volumes,
                                       reconcile_storage_class,
@@ -71,6 +73,7 @@ Decision plan(const Observed& observed) {
   } else if (r.cluster.paused) {
     r.block("", "Paused", "reconciliation is paused by spec.paused", {18}, false);
     if (r.journal.secrets) reconcile_certificates(r);  // they would expire
+    if (!r.acted()) change_role(r);                    // This only stops the Jobs of finished operations.
     set_restore_status(r, {Progress::kWaiting, "Paused", "the cluster is paused by spec.paused"});
   } else if (!r.journal.recorded) {
     begin_journal(r);

@@ -75,6 +75,9 @@ class Restorer {
   std::optional<TaskState> obstacle() const {
     if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "members of an external cluster are still in use");
     if (q_.dry_run) return std::nullopt;
+    if (r_.cluster.source != SourceKind::kNone && r_.o.replication.role != Role::kPrimary &&
+        !r_.journal.members.empty())
+      return refused("IsStandby", "a restore could make this cluster a second primary: remove spec.replication first");
     if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: scale the cluster up first");
     if (needs_safety_backup() && !q_.has_store && q_.source.progress == Progress::kDone) {
       return refused(

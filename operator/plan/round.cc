@@ -54,6 +54,7 @@ Decision Round::finish() {
   }
   decision_.report = make_report(o, decision_, blocks_);
   decision_.report.restores = std::move(restores_);
+  report_agents(o, decision_.report);
   if (!acted() && blocks_.empty() && !cluster.terminating) decision_.why = summary();
   return std::move(decision_);
 }

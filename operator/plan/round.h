@@ -162,6 +162,8 @@ void await_first_restore(Round& r);          // Runs the restore that creates a 
 void move_leader(Round& r);
 void delete_old_requests(Round& r);
 
+void change_role(Round& r);       // role_changes.cc: switchovers and forced promotions
+void reconcile_agents(Round& r);  // agents.cc: the replicator and archiver pods
 // finalize.cc
 void finalize_cluster(Round& r);
 void clean_up_former_members(Round& r);

@@ -1,6 +1,7 @@
 // Types for snapshots, restores and their Jobs, shared by the operator's decision logic for clusters and for backups.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -37,7 +38,11 @@ struct Snapshot {
   bool operator==(const Snapshot&) const = default;
 };
 
-enum class Task { kSave, kDrill, kDelete, kRestore };  // A drill is a test restore into a temporary directory.
+// A drill is a test restore into a temporary directory. The last three tasks run in long-lived pods (agents.cc).
+enum class Task { kSave, kDrill, kDelete, kRestore, kChangeRole, kReplicate, kFence, kArchive };
+inline constexpr std::array kTaskNames = {"save",        "drill",     "delete", "restore",
+                                          "change-role", "replicate", "fence",  "archive"};
+inline const char* task_name(Task task) { return kTaskNames.at(static_cast<size_t>(task)); }
 
 struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   std::string name;

@@ -101,6 +101,10 @@ const Request* pending_rotation(const Observed& o);
 bool replacement_requested(const Observed& o, const std::string& member);
 RequestReport report_request(const Observed& o, const Request& request);
 RequestReport report_recovery(const Observed& o, const Request& request);
+RequestReport report_role_change(const Observed& o, const Request& request);
+// agents.cc: whether the cluster is, may be, or is about to become a copy of another
+bool follows_source(const Observed& o);
+void report_agents(const Observed& o, Report& report);
 // A restore or a recovery has named the first member of a new cluster, and no other one has been added yet.
 bool begins_new_cluster(const Journal& journal);
 bool all_data_lost(const Observed& o);

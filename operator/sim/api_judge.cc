@@ -114,6 +114,10 @@ class WriteLogChecker {
     if (kind == "persistentvolumeclaims" && created) return volume_created(*r.after);
     if (kind == "persistentvolumeclaims" && deleted) return volume_deleted(*r.before);
     if (kind == "persistentvolumeclaims") return volume_grown(*r.before, *r.after);
+    if (const Json& pod = created ? *r.after : *r.before; kube::labels_of(pod).contains("fairlead.io/agent-of")) {
+      demand(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select an agent");
+      return demand(world_has_cluster(owner_uid(pod)), 15, "writes an agent that no cluster owns");
+    }
     if (kind == "pods" && created) return pod_created(*r.after);
     if (kind == "pods" && deleted) return pod_deleted(*r.before, r.after == nullptr);
     if (kind == "pods") return pod_marked(*r.before, *r.after);

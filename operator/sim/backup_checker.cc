@@ -97,6 +97,8 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
   expect_(result.contains("restored"), 30, "stops the members before the snapshot is restored to the new volume");
+  if (const Json& revision = at(spec, {"source", "revision"}); !revision.is_null())
+    expect_(at(result, {"restored", "revision"}) == revision, 30, "restores another revision than the requested one");
   const bool again = result.contains("name") &&
                      at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
   const bool own =
@@ -120,6 +122,11 @@ void BackupChecker::check_job_creation(const Json& job) {
   expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
   if (has(command, "save"))
     expect_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
+  if (const Json& owner = kube::controller_of(job); at(owner, {"kind"}) == "FairleadOperation") {
+    expect_(++run_counts_[string_at(owner, {"uid"})] == 1, 19, "runs a role change twice");
+    expect_(has(command, "--timeline=" + string_at(cluster, {"status", "replication", "timeline"})), 40,
+            "a role change is not limited to the current timeline");
+  }
   if (has(command, "delete")) {
     check_snapshot_deletion(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
   }

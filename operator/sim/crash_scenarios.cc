@@ -8,6 +8,7 @@
 #include "operator/sim/backup_scenarios.h"
 #include "operator/sim/fault_forks_for_test.h"
 #include "operator/sim/gitops_scenarios.h"
+#include "operator/sim/replication_scenarios.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -103,7 +104,7 @@ void stop_newcomer(TestWorld& w) {
 // Kubernetes was restored to an older state: the members have seen more changes than the journal knows.
 void outdate_journal(TestWorld& w) {
   const auto pod = w.server.find(kube::gvr::kPods, {"ns", w.member(0)});
-  const member::Target voter{w.member(0), "10.0.0.1:2379", kube::uid_of(*pod)};
+  const member::Target voter{w.member(0), "10.0.0.1:2379", kube::uid_of(*pod), {}, {}};
   const auto added =
       w.members.change(voter, {member::ChangeKind::kAddLearner, MemberId(), {"http://other:2380"}, {"", "", 7}});
   ASSERT_TRUE(added.is_ok()) << added.status().to_string();
@@ -370,6 +371,7 @@ std::vector<Scenario> crash_scenarios() {
   };
   for (Scenario& scenario : backup_scenarios()) all.push_back(std::move(scenario));
   for (Scenario& scenario : gitops_scenarios()) all.push_back(std::move(scenario));
+  for (Scenario& scenario : replication_scenarios()) all.push_back(std::move(scenario));
   const auto scaled_to_zero = [](int volumes) {
     const std::string n = std::to_string(volumes);
     return "Ready=True/ScaledToZero Degraded=False/ScaledToZero pods=0 ready=0 volumes=" + n + " members=" + n +
@@ -431,7 +433,7 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
 }
 
 std::string safety_violations(const TestWorld& world) {
-  std::string violations;
+  std::string violations = world.replication.violations;
   for (const std::string& fault : judge_log(world.server.log(), "operator")) violations += fault + "; ";
   if (world.members.restarts_without_data() != 0) violations += "a member started without the data that it once had; ";
   if (world.members.lost_writes() != 0) violations += "acknowledged writes are lost; ";

@@ -104,7 +104,8 @@ TEST(CrdFields, Cluster) {
 TEST(CrdFields, Member) { expect_agreement<Member>("members", {}); }
 TEST(CrdFields, Operation) {
   expect_agreement<plan::Request>("operations",
-                                  {{"spec.clusterRef", "spec.recoverQuorum.acceptDataLoss", "spec.rotateCertificates"},
+                                  {{"spec.clusterRef", "spec.recoverQuorum.acceptDataLoss", "spec.rotateCertificates",
+                                    "spec.promote.acceptDataLoss"},
                                    {"spec.ttlSecondsAfterFinished"}});
 }
 TEST(CrdFields, Backup) { expect_agreement<plan::Backup>("backups", {{"spec.clusterRef", "spec.timeoutSeconds"}}); }
@@ -130,6 +131,7 @@ TEST(CrdFields, FieldsThatAreCopiedBetweenKindsHaveOneSchema) {
   };
   const json store = schema("clusters", "spec.backup.store"), restore = schema("clusters", "spec.bootstrap.restore");
   EXPECT_EQ(schema("backups", "spec.store"), store);
+  EXPECT_EQ(schema("clusters", "spec.replication.source.archive.store"), store);
   EXPECT_EQ(schema("restores", "spec.source.store"), store);
   for (const char* path : {"spec.store", "spec.clusterRef", "spec.timeoutSeconds", "spec.verify"})
     EXPECT_EQ(schema("backupschedules", path), schema("backups", path));

@@ -69,6 +69,11 @@ class RaftMembers : public member::Client {
   Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
   bool revision_decreased() const { return revision_decreased_; }
 
+  // ---- set by the simulated replicator and archiver ----
+  plan::ReplicationState replication{plan::Role::kPrimary};
+  std::map<std::string, std::string> archiver_statuses;  // by pod UID
+  std::string archiver_status(const member::Target& pod) override { return archiver_statuses[pod.key]; }
+
   // ---- fault injection ----
   struct MemberFaults {
     bool unreachable = false;  // The operator cannot reach the member, but peers and clients can.

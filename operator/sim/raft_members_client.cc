@@ -147,6 +147,7 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
     }
     round.answers.push_back(std::move(answer));
   }
+  if (round.list.answered) round.replication = replication;
   silences_.note(scope, targets, round.answers, now_ms);
   return round;
 }

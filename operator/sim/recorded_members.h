@@ -41,6 +41,7 @@ class RecordedMembers : public member::Client {
     append({"auth state", password});
     return members_.auth_state(voter, password);
   }
+  std::string archiver_status(const member::Target& pod) override { return members_.archiver_status(pod); }
   Status set_auth(const member::Target& voter, const std::string& password) override {
     append_target(voter);
     append({"set auth", password});

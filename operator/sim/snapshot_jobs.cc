@@ -14,13 +14,6 @@ constexpr int kExitFinal = 1, kExitNoCluster = 5, kExitKilled = 137;
 
 const Json& command_of(const Json& pod) { return at(at(pod, {"spec", "containers"})[0], {"command"}); }
 
-std::optional<std::string> flag(const Json& pod, const std::string& name) {
-  for (const Json& word : command_of(pod)) {
-    const auto text = word.get<std::string>();
-    if (text == name || text.starts_with(name + "=")) return text.substr(std::min(text.size(), name.size() + 1));
-  }
-  return std::nullopt;
-}
 int64_t number(const Json& pod, const std::string& name) { return std::stoll(flag(pod, name).value_or("0")); }
 
 Json failure(const char* reason) { return {{"reason", reason}, {"message", "as simulated"}}; }
@@ -36,10 +29,28 @@ Json manifest(const std::string& url, const SnapshotJobs::StoredSnapshot& s) {
 
 }  // namespace
 
+std::optional<std::string> flag(const Json& pod, const std::string& name) {
+  for (const Json& word : command_of(pod)) {
+    const auto text = word.get<std::string>();
+    if (text == name || text.starts_with(name + "=")) return text.substr(std::min(text.size(), name.size() + 1));
+  }
+  return std::nullopt;
+}
+void end_pod(Server& server, const Json& pod, int exit_code, const std::string& message) {
+  Request r;
+  r.verb = kube::Verb::kMergePatch;
+  r.gvr = kube::gvr::kPods;
+  r.key = kube::key_of(pod);
+  r.subresource = "status";
+  r.body["status"]["phase"] = exit_code == 0 ? "Succeeded" : "Failed";
+  r.body["status"]["containerStatuses"][0]["state"]["terminated"] = {{"exitCode", exit_code}, {"message", message}};
+  CHECK(server.call(r, "kubelet").is_ok(), "failed to update the pod status");
+}
+
 void SnapshotJobs::tick() {
   for (const ObjectPtr& pod : server_.all(kube::gvr::kPods)) {
-    const bool of_job = string_at(kube::controller_of(*pod), {"kind"}) == "Job";
-    if (of_job && !hangs && string_at(*pod, {"status", "phase"}) == "Running" && !kube::is_terminating(*pod)) run(*pod);
+    if (hangs || string_at(*pod, {"status", "phase"}) != "Running" || kube::is_terminating(*pod)) continue;
+    if (flag(*pod, "snapshot")) flag(*pod, "archive") ? archive(*pod) : run(*pod);
   }
 }
 
@@ -55,15 +66,7 @@ void SnapshotJobs::run(const Json& pod) {
                    : reason.empty()                 ? 0
                    : reason == "ClusterUnavailable" ? kExitNoCluster
                                                     : kExitFinal;
-  Request r;
-  r.verb = kube::Verb::kMergePatch;
-  r.gvr = kube::gvr::kPods;
-  r.key = kube::key_of(pod);
-  r.subresource = "status";
-  r.body["status"]["phase"] = code == 0 ? "Succeeded" : "Failed";
-  r.body["status"]["containerStatuses"][0]["state"]["terminated"] = {{"exitCode", code},
-                                                                     {"message", killed ? "" : result.dump()}};
-  CHECK(server_.call(r, "kubelet").is_ok(), "failed to update the pod status");
+  end_pod(server_, pod, code, killed ? "" : result.dump());
 }
 
 Json SnapshotJobs::save(const Json& pod) {
@@ -81,6 +84,29 @@ Json SnapshotJobs::save(const Json& pod) {
   return failure("ClusterUnavailable");
 }
 
+void SnapshotJobs::archive(const Json& pod) {
+  const std::string name = flag(pod, "--name").value_or("");
+  for (const ObjectPtr& member : server_.all(kube::gvr::kPods))
+    if (const auto contents = members_.take_snapshot(kube::key_of(*member), false))
+      archived.push_back({*contents, name, server_.time_ms()});
+  if (archived.empty()) return;
+  const Json status = {{"location", flag(pod, "--to").value_or("") + "/" + name},
+                       {"firstRecoverableTime", kube::format_time(archived.front().time_ms)},
+                       {"lastRecoverableTime", kube::format_time(archived.back().time_ms)}};
+  members_.archiver_statuses[kube::uid_of(pod)] = status.dump();
+}
+
+Json SnapshotJobs::read_archive(const Json& pod, RaftMembers::Contents* contents) const {
+  for (auto point = archived.rbegin(); point != archived.rend(); ++point) {
+    if (flag(pod, "--to-rev") && point->contents.revision != number(pod, "--to-rev")) continue;
+    if (flag(pod, "--to-time") && kube::format_time(point->time_ms) > flag(pod, "--to-time")) continue;
+    *contents = point->contents;
+    contents->origin = "archive";
+    return manifest(command_of(pod)[3], *point);
+  }
+  return failure("InvalidArgument");
+}
+
 std::string SnapshotJobs::claim_uid(const Json& pod, const std::string& volume) const {
   for (const Json& v : at(pod, {"spec", "volumes"})) {
     if (string_at(v, {"name"}) != volume) continue;
@@ -95,6 +121,7 @@ std::string SnapshotJobs::claim_uid(const Json& pod, const std::string& volume) 
 Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) const {
   // This is the worst case: the manifests show revision 1, and the snapshots cannot be read.
   if (denies_reads) return {{"reason", "AccessDenied"}, {"message", "as simulated"}, {"noData", true}};
+  if (!archived.empty()) return read_archive(pod, contents);
   const auto source = command_of(pod)[3].get<std::string>();
   std::multimap<int64_t, std::string, std::greater<>> found;
   for (const auto& [url, s] : stored) {

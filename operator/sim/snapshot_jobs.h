@@ -1,5 +1,5 @@
-// Simulates `fairleadctl snapshot save`, `restore` and `delete` in Job pods. It reads each pod's command and volumes,
-// and writes the result to the termination message.
+// Simulates `fairleadctl snapshot save`, `archive`, `restore` and `delete` in pods. It reads each pod's command and
+// volumes, and writes the result to the termination message.
 #pragma once
 
 #include <map>
@@ -9,6 +9,10 @@
 #include "operator/sim/raft_members.h"
 
 namespace fairlead::apisim {
+
+// Returns the value of a word or flag in the pod's command, if it is there.
+std::optional<std::string> flag(const Json& pod, const std::string& name);
+void end_pod(Server& server, const Json& pod, int exit_code, const std::string& message);
 
 class SnapshotJobs {
  public:
@@ -24,6 +28,7 @@ class SnapshotJobs {
     int64_t v2_index = 0;  // index of the v2 store
   };
   std::map<std::string, StoredSnapshot> stored;  // by URL
+  std::vector<StoredSnapshot> archived;          // the points of the continuous backup, oldest first
 
   // ---- fault injection ----
   bool denies_reads = false;   // The backup store rejects reads with AccessDenied.
@@ -38,6 +43,8 @@ class SnapshotJobs {
 
  private:
   void run(const Json& pod);
+  void archive(const Json& pod);
+  Json read_archive(const Json& pod, RaftMembers::Contents* contents) const;
   Json save(const Json& pod);  // Each command returns the JSON for the termination message.
   Json restore(const Json& pod);
   Json remove(const std::string& url);

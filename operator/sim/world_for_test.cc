@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "operator/apiserver/job_controller.h"
+#include "operator/controller/agents.h"
 #include "operator/controller/log.h"
 
 namespace fairlead::apisim {
@@ -86,6 +87,7 @@ ops::Outcome TestWorld::round() {
   if (after_reconcile) after_reconcile();
   run_jobs(server);
   jobs.tick();
+  replication.tick();
   kubelet.step();
   server.advance_ms(kRoundMs);
   members.tick();
@@ -162,7 +164,10 @@ std::string TestWorld::end_state() const {
   const auto add = [&](const char* what, size_t number) {
     text += std::string(" ") + what + "=" + std::to_string(number);
   };
-  add("pods", count(kube::gvr::kPods));
+  std::vector<std::string> agents;
+  for (const auto& pod : server.all(kube::gvr::kPods, "ns"))
+    if (kube::labels_of(*pod).contains(ops::kLabelAgentOf)) agents.emplace_back(plan::task_name(ops::task_of(*pod)));
+  add("pods", count(kube::gvr::kPods) - agents.size());
   add("ready", static_cast<size_t>(ready_pods()));
   add("volumes", count(kube::gvr::kPersistentVolumeClaims));
   add("members", count(ops::gvr::kMembers));
@@ -206,7 +211,10 @@ std::string TestWorld::end_state() const {
   if (status_and_reason("EarlierData") == "True/StartedEmpty") text += " earlier_data";
   if (status_and_reason("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty())
     text += " shared_node";
-  return text;
+  for (const std::string& agent : agents) text += " " + agent;
+  for (const std::string type : {"Replicating", "Archiving"})
+    if (!condition(type).is_null()) text += " " + type + "=" + status_and_reason(type);
+  return text + replication.summary();
 }
 
 }  // namespace fairlead::apisim

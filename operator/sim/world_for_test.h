@@ -14,6 +14,7 @@
 #include "operator/sim/kubelet.h"
 #include "operator/sim/raft_members.h"
 #include "operator/sim/recorded_members.h"
+#include "operator/sim/replication_pods.h"
 #include "operator/sim/snapshot_jobs.h"
 
 namespace fairlead::apisim {
@@ -60,6 +61,7 @@ struct TestWorld {
   Kubelet kubelet{server};
   RaftMembers members{server};
   SnapshotJobs jobs{server, members};
+  ReplicationPods replication{server, members};
   RecordedMembers recorded_members{members};
   std::unique_ptr<Client> client;  // the operator's connection to `server`
   std::unique_ptr<Process> process;

@@ -51,3 +51,27 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.name }} started empty although volumes or backups of a previous cluster exist."
           description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/runbooks.md#earlier-data."
+      - alert: FairleadReplicationUnhealthy
+        expr: max without (instance, pod, status) (fairlead_operator_cluster_condition{type="Replicating",status!="True"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Cluster {{ $labels.name }} lags behind its source or cannot reach it."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details."
+      - alert: FairleadArchiveLagging
+        expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="Archiving",status="False"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Recent writes of {{ $labels.name }} are not being archived."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details."
+      - alert: FairleadArchiveGap
+        expr: time() - max without (instance, pod) (fairlead_operator_archive_last_gap_timestamp_seconds) < 3600
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A recent period of {{ $labels.name }} cannot be restored."
+          description: "Run `fairleadctl snapshot list` for the recoverable windows. See docs/continuous-backup.md."

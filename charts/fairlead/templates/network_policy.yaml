@@ -46,6 +46,35 @@ spec:
     from:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- if hasKey (.Values.spec.backup | default dict) "continuous" }}
+---
+# The operator reads the recoverable times from the archiver.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "fairlead.name" . }}-archiver
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "fairlead.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      fairlead.io/agent-of: {{ include "fairlead.name" . }}
+  policyTypes: [Ingress]
+  ingress:
+  - ports:
+    - port: 2381
+    from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: {{ .Values.networkPolicy.operatorNamespace }}
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: fairlead-operator
+    {{- with .Values.networkPolicy.metricsFrom }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
 {{- if .Values.networkPolicy.egress }}
 {{- $pods := dict "members" (include "fairlead.memberLabel" .) "jobs" (printf "fairlead.io/job-of: %s" (include "fairlead.name" .)) }}
 {{- if .Values.proxy.enabled }}{{ $_ := set $pods "proxy" (include "fairlead.proxyLabels" .) }}{{ end }}

@@ -54,11 +54,15 @@ spec:
                 properties:
                   name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace.}
               source:
-                description: The data to restore. Defaults to the cluster's newest valid backup in its spec.backup.store.
+                description: The data to restore. Defaults to the cluster's newest valid backup or archived point in its spec.backup.store.
                 type: object
                 x-kubernetes-validations:
                 - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
                   message: "only one source may be set: backup, dataVolume, or store and path"
+                - rule: "[has(self.time), has(self.revision), has(self.backup) || has(self.dataVolume)].filter(given, given).size() <= 1"
+                  message: "time and revision exclude each other, and do not apply to backup or dataVolume"
+                - rule: "!has(self.timeline) || !(has(self.backup) || has(self.dataVolume))"
+                  message: "timeline does not apply to backup or dataVolume"
                 properties:
                   backup: {type: string, minLength: 1, maxLength: 63, description: Name of a FairleadBackup.}
                   store:
@@ -94,6 +98,9 @@ spec:
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
                   path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. A directory selects its newest valid backup. Defaults to the cluster's directory."}
                   dataVolume: {type: string, minLength: 1, maxLength: 253, description: Name of the PersistentVolumeClaim of a member that is no longer running.}
+                  time: {type: string, format: date-time, description: Restores the continuous backup to this time.}
+                  revision: {type: integer, format: int64, minimum: 1, description: Restores the continuous backup to this revision.}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "Selects one timeline of the continuous backup, as fairleadctl snapshot list shows them."}
               users:
                 description: With Keep, the snapshot's users and roles are restored. With Reset, they are discarded, and authentication is disabled until the cluster's spec.auth enables it.
                 type: string

@@ -1,0 +1,126 @@
+// Runs a cluster's agents: the pods that replicate to it, demote its former primary, or archive its changes. Agents have
+// no state, and two of one kind are harmless, so a replacement does not wait for the old pod to stop.
+#include "operator/plan/round.h"
+
+namespace fairlead::plan {
+
+namespace {
+
+// An idle archive gets a file only once a minute, so a standby that follows one can lag that much.
+constexpr TimeMs kReplicationLagMaxMs = 90'000;
+constexpr TimeMs kArchiveLagMaxMs = 60'000;
+
+const Agent* find_agent(const Observed& o, Task task) {
+  for (const Agent& agent : o.agents)
+    if (agent.task == task && agent.current && !agent.pod.terminating) return &agent;
+  return nullptr;
+}
+
+bool needs_agent(const Observed& o, Task task) {
+  const Cluster& cluster = o.cluster;
+  const bool configured = task == Task::kArchive ? cluster.archives : cluster.source != SourceKind::kNone;
+  if (!configured || cluster.terminating || hibernated(cluster.journal)) return false;
+  if (o.replication.role == Role::kUnknown || !cluster.journal.cluster_id || !o.client_service)
+    return find_agent(o, task) != nullptr;
+  if (task == Task::kReplicate) return follows_source(o);
+  const ReplicationState& state = o.replication;
+  if (task == Task::kFence)
+    return state.role == Role::kPrimary && state.forced && cluster.source == SourceKind::kCluster &&
+           state.timelines.size() > 1 && state.timelines.end()[-2] == cluster.journal.lost_timeline;
+  return !follows_source(o) || (state.role != Role::kStandby && find_agent(o, task) != nullptr);
+}
+
+// A fence pod that has succeeded stays, as the record that the former primary was demoted.
+bool must_restart(const Observed& o, const Agent& agent) {
+  const bool ended =
+      agent.pod.phase == PodPhase::kFailed || (agent.pod.phase == PodPhase::kSucceeded && agent.task != Task::kFence);
+  return ended && o.now_ms - agent.pod.created_ms >= kFailedPodAgeMinMs;
+}
+
+std::string agent_details(const Observed& o, Task task) {
+  const Agent* agent = find_agent(o, task);
+  if (agent == nullptr) return "no pod runs this task yet";
+  if (!agent->pod.problem.empty()) return "pod " + agent->pod.name + ": " + agent->pod.problem;
+  return (agent->pod.phase == PodPhase::kPending ? "see kubectl describe pod " : "see kubectl logs ") + agent->pod.name;
+}
+
+std::optional<Condition> replication_condition(const Observed& o) {
+  const ReplicationState& state = o.replication;
+  const auto problem = [](const char* reason, const std::string& text) {
+    return Condition{"Replicating", Truth::kFalse, reason, text};
+  };
+  if (!follows_source(o)) {
+    const Agent* fence = find_agent(o, Task::kFence);
+    if (needs_agent(o, Task::kFence) && (fence == nullptr || fence->pod.phase != PodPhase::kSucceeded))
+      return problem("SourceNotDemoted",
+                     "the former primary may still accept writes; " + agent_details(o, Task::kFence));
+    if (!o.cluster.starts_as_standby || state.timelines.size() > 1) return std::nullopt;
+    return problem("NotEmpty",
+                   "this cluster is a primary with its own data: recreate it to make it a standby, or set "
+                   "spec.replication.initialRole to Primary");
+  }
+  if (state.role == Role::kUnknown)
+    return Condition{"Replicating", Truth::kUnknown, "NoQuorum", "no quorum has reported the cluster's role"};
+  if (o.cluster.source == SourceKind::kNone)
+    return problem("NoSource", "this cluster rejects writes: set spec.replication.source to the primary");
+  const std::string details = agent_details(o, Task::kReplicate);
+  if (state.role == Role::kDemoted) return problem("Demoted", "waiting to follow the new primary; " + details);
+  if (state.switchover)
+    return problem("SwitchoverPending", "the source may reject writes until the switchover is finished or aborted");
+  if (const Agent* agent = find_agent(o, Task::kReplicate); agent != nullptr && !agent->pod.problem.empty())
+    return problem("ReplicatorFailed", details);
+  if (state.seeding || state.role == Role::kPrimary)
+    return problem("Seeding", "the copy of the source is not complete yet; " + details);
+  if (state.lag_ms > kReplicationLagMaxMs) return problem("Lagging", "the standby is over 90 s behind; " + details);
+  return Condition{"Replicating", Truth::kTrue, "InSync", "the standby is following its source"};
+}
+
+Condition archive_condition(const Observed& o) {
+  const ArchiveState& state = o.archive;
+  const auto problem = [&](const char* reason, const std::string& text) {
+    return Condition{"Archiving", Truth::kFalse, reason,
+                     text + "; " + (state.error.empty() ? agent_details(o, Task::kArchive) : state.error)};
+  };
+  if (state.pod.empty()) return problem("ArchiverUnavailable", "the archiver does not respond on port 2381");
+  if (state.last_ms == 0) return problem("NoBaseBackup", "the first base backup is not complete yet");
+  if (state.lag_ms > kArchiveLagMaxMs) return problem("Lagging", "the archive is over a minute behind");
+  return {"Archiving", Truth::kTrue, "InSync", "changes are being archived"};
+}
+
+}  // namespace
+
+bool follows_source(const Observed& o) {
+  const ReplicationState& state = o.replication;
+  if (state.role == Role::kUnknown) return o.cluster.source != SourceKind::kNone;
+  return state.role != Role::kPrimary ||
+         (o.cluster.starts_as_standby && state.revision <= 1 && state.timelines.size() <= 1);
+}
+
+void reconcile_agents(Round& r) {
+  for (const Agent& agent : r.o.agents) {
+    const bool keep =
+        &agent == find_agent(r.o, agent.task) && needs_agent(r.o, agent.task) && !must_restart(r.o, agent);
+    if (keep || agent.pod.terminating) continue;
+    r.act(DeleteAgent{ref(agent.pod)}, "AgentStopped", "the pod has ended, is outdated or is no longer needed", {15});
+    if (r.acted()) return;
+  }
+  for (const Task task : {Task::kFence, Task::kReplicate, Task::kArchive}) {
+    if (!needs_agent(r.o, task) || find_agent(r.o, task) != nullptr) continue;
+    std::string others = r.cluster.uid;  // The name must differ from that of a pod on an unreachable node.
+    for (const Agent& agent : r.o.agents) others += agent.pod.uid;
+    r.act(CreateAgent{child_name(r.cluster.name, task_name(task), others), task}, "AgentStarted",
+          std::string("starting the ") + task_name(task) + " pod", {16, 19});
+    if (r.acted()) return;
+  }
+}
+
+void report_agents(const Observed& o, Report& report) {
+  report.replication = o.replication;
+  if (hibernated(o.cluster.journal) || o.cluster.terminating) return;
+  if (std::optional<Condition> condition = replication_condition(o)) report.conditions.push_back(*std::move(condition));
+  if (!o.cluster.archives || (follows_source(o) && !needs_agent(o, Task::kArchive))) return;
+  report.archive = o.archive;
+  report.conditions.push_back(archive_condition(o));
+}
+
+}  // namespace fairlead::plan

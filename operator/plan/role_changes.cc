@@ -1,0 +1,118 @@
+// Handles the FairleadOperations that change a cluster's replication role. A Job runs each of them.
+//
+// An operation names the timeline that it applies to, and every promotion starts a new one. So neither an operation that
+// is created again nor a delayed Job can promote a cluster twice (rule 40).
+#include <algorithm>
+
+#include "operator/plan/round.h"
+
+namespace fairlead::plan {
+
+namespace {
+
+constexpr TimeMs kSourceSilentMs = 10'000;  // A source that was heard more recently is not lost.
+constexpr TimeMs kSourceWatchMs = 30'000;
+constexpr TimeMs kJobCheckMs = 1000;
+constexpr std::string_view kReadyToStart = "JobStarting";
+
+const Job* role_job(const Observed& o, const Request& q) {
+  const auto it = std::ranges::find(o.role_jobs, q.uid, &Job::owner_uid);
+  return it == o.role_jobs.end() ? nullptr : &*it;
+}
+
+bool is_pending_role_change(const Observed& o, const Request& q) {
+  return q.changes_role() && q.finished_ms == 0 && !q.terminating && q.timeline == o.replication.timeline();
+}
+
+TaskState after_promotion(const ReplicationState& state, const Request& q) {
+  const auto named = std::ranges::find(state.timelines, q.timeline);
+  const std::string now = "the cluster is on timeline " + hex(state.timeline());
+  if (named == state.timelines.end())
+    return {Progress::kFailed, "WrongTimeline", now + ": copy status.replication.timeline into a new operation"};
+  if (q.kind == RequestKind::kAbortSwitchover)
+    return {Progress::kFailed, "Superseded", "a promotion has already happened; " + now};
+  if (state.role != Role::kPrimary || named + 2 != state.timelines.end())
+    return {Progress::kDone, "Superseded", "nothing was done, because a promotion has already happened; " + now};
+  if (state.forced && q.kind == RequestKind::kSwitchover)
+    return {Progress::kFailed, "Superseded", "the cluster was promoted by force, so writes may be missing"};
+  return {Progress::kDone, "Promoted", "this cluster is the primary; point the clients at it"};
+}
+
+TaskState job_progress(const Request& q, const Job& job) {
+  if (job.state.progress == Progress::kFailed)
+    return {Progress::kFailed, "JobFailed",
+            job.state.message + (q.kind == RequestKind::kSwitchover
+                                     ? " If the source still rejects writes, repeat the switchover or abort it."
+                                     : "")};
+  if (job.state.progress == Progress::kDone && q.kind == RequestKind::kAbortSwitchover)
+    return {Progress::kDone, "Aborted", "no switchover is in progress, and the source accepts writes"};
+  return {Progress::kWaiting, "JobRunning",
+          job.state.message.empty() ? "see kubectl logs job/" + job.name : job.state.message};
+}
+
+TaskState before_job(const Observed& o, const Request& q) {
+  const ReplicationState& state = o.replication;
+  const TimeMs age_ms = o.now_ms - q.created_ms;
+  const Progress patient = age_ms > kRequestPatienceMs ? Progress::kFailed : Progress::kWaiting;
+  if (state.role == Role::kUnknown) return {patient, "NoQuorum", "no quorum has reported the cluster's role"};
+  if (state.role == Role::kPrimary || (state.role == Role::kDemoted && q.kind != RequestKind::kPromote))
+    return {Progress::kFailed, "NotAStandby", "spec.clusterRef must name the standby"};
+  if (q.kind != RequestKind::kPromote && o.cluster.source != SourceKind::kCluster)
+    return {Progress::kFailed, "NoSource", "a switchover needs clusterRef or endpoints in spec.replication.source"};
+  if (o.cluster.paused) return {patient, "Paused", "the cluster is paused by spec.paused"};
+  if (q.kind == RequestKind::kPromote && state.role == Role::kStandby && o.cluster.source == SourceKind::kCluster &&
+      state.lag_ms < kSourceSilentMs)
+    return {age_ms > kSourceWatchMs ? Progress::kFailed : Progress::kWaiting, "SourceAlive",
+            "the source still responds: use a switchover, which loses nothing. For a drill, remove spec.replication"};
+  // A forced promotion does not wait, because a switchover from a lost source only ends at its timeout.
+  for (const Request& other : o.requests) {
+    if (&other == &q || !is_pending_role_change(o, other) || other.kind != RequestKind::kSwitchover) continue;
+    if (q.kind == RequestKind::kAbortSwitchover || (q.kind == RequestKind::kSwitchover && &other < &q))
+      return {patient, "OtherOperation", "waiting for FairleadOperation " + other.name};
+  }
+  return {patient, std::string(kReadyToStart), "waiting for the Job to be created"};
+}
+
+TaskState role_change_state(const Observed& o, const Request& q) {
+  // An operation that is applied together with a new cluster was meant for its predecessor.
+  if (!o.cluster.journal.cluster_id) return {Progress::kFailed, "NotAStandby", "the cluster is not formed yet"};
+  const Job* job = role_job(o, q);
+  if (o.replication.role == Role::kUnknown && job != nullptr)
+    return {Progress::kWaiting, "NoQuorum", "no quorum has reported the cluster's role"};
+  if (o.replication.role != Role::kUnknown && q.timeline != o.replication.timeline())
+    return after_promotion(o.replication, q);
+  for (const Request& other : o.requests)
+    if (q.kind == RequestKind::kSwitchover && other.kind == RequestKind::kAbortSwitchover &&
+        is_pending_role_change(o, other))
+      return {Progress::kFailed, "Aborted", "see FairleadOperation " + other.name};
+  return job != nullptr ? job_progress(q, *job) : before_job(o, q);
+}
+
+}  // namespace
+
+RequestReport report_role_change(const Observed& o, const Request& request) {
+  TaskState state = role_change_state(o, request);
+  return {request.name, state.progress, std::move(state.reason), std::move(state.message)};
+}
+
+void change_role(Round& r) {
+  // This includes a Job whose pod could not start: it must not act after its operation was reported as failed.
+  for (const Request& q : r.o.requests) {
+    const Job* job = role_job(r.o, q);
+    if (q.finished_ms != 0 && job != nullptr)
+      return r.act(DeleteJob{ref(*job)}, "Cleanup", "FairleadOperation " + q.name + " has finished", {15});
+  }
+  for (const Request& q : r.o.requests) {
+    if (!is_pending_role_change(r.o, q)) continue;
+    r.wake_at(r.o.now_ms + kJobCheckMs);
+    const TaskState state = role_change_state(r.o, q);
+    if (state.progress != Progress::kWaiting || state.reason != kReadyToStart) continue;
+    Journal next = r.journal;
+    if (q.kind == RequestKind::kPromote) next.lost_timeline = r.cluster.source == SourceKind::kCluster ? q.timeline : 0;
+    if (next != r.journal)
+      return r.write(std::move(next), state.reason, "recording whether the source must be demoted", {19});
+    return r.act(CreateRoleJob{ref(q)}, state.reason, "starting the Job of FairleadOperation " + q.name, {19, 40});
+  }
+}
+
+}  // namespace fairlead::plan
