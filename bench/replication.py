@@ -9,17 +9,39 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 from cluster import BenchError, Cluster, harness
 
 REVISION = "etcd_debugging_mvcc_current_revision"
 FILL_VALUE_BYTES = 4096
+Row = tuple[str, list[float], float]  # a name, its values, and the limit for their median
 
 
 def load(cluster: Cluster, mode: str, *flags: object) -> dict[str, float]:
     output = harness.run(harness.programs.BIN / "fairlead-bench", mode, "--endpoints", cluster.leader_endpoint(),
                          "--pids", cluster.pids, *flags, timeout=900).stdout
     return dict(json.loads(output.splitlines()[-1]))
+
+
+def busy_process(work: Path, cores: float) -> harness.Process:
+    """Starts a control: an unrelated process that uses this share of a core. Members batch more when they have to share the CPU."""
+    loop = ("import time\nbegin = time.monotonic()\nwhile True:\n"
+            f"    if time.process_time() > {cores} * (time.monotonic() - begin): time.sleep(0.02)")
+    return harness.Process(work / "control.log", sys.executable, "-c", loop).spawn()
+
+
+def print_rows(rows: list[Row]) -> int:
+    for name, values, limit in rows:
+        print(f"{name}: {statistics.median(values):.2f} ({min(values):.2f} to {max(values):.2f}); the limit is {limit:.3g}")
+    failed = sum(statistics.median(values) > limit for _, values, limit in rows)
+    print(f"{len(rows) - failed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+def new_cluster(work: str, name: str) -> Cluster:
+    contender = {"name": name, "program": harness.programs.FAIRLEAD, "flags": ["--quota-backend-bytes=-1"]}
+    return Cluster(contender, 3, work, harness.programs.FAIRLEADCTL)
 
 
 def command(verb: str, source: Cluster, target: Cluster) -> list[object]:
@@ -42,16 +64,19 @@ def lag_and_cost(source: Cluster, target: Cluster, rounds: int, seconds: float) 
     paced = ("paced", "--put-rate", rate, "--in-flight", 4000, "--seconds", seconds)
     lags, ratios = [], []
     for _ in range(rounds):
-        alone = load(source, *paced)
         with replicating(source, target), ThreadPoolExecutor(1) as pool:
+            used, begin = target.cpu_seconds(), time.monotonic()
             running = pool.submit(load, source, *paced)
             time.sleep(1)  # the warm-up
             while not running.done():
                 lags.append(target.members[0].metric("fairlead_replication_lag_seconds"))
                 time.sleep(0.1)
-            print(f"CPU per put: {alone['cpu_us_per_op']:.1f} us alone, {running.result()['cpu_us_per_op']:.1f} us with the standby"
-                  f" at {running.result()['rate']:,.0f}/s", flush=True)
-            ratios.append(running.result()["cpu_us_per_op"] / alone["cpu_us_per_op"])
+            cores = (target.cpu_seconds() - used) / (time.monotonic() - begin)
+        with busy_process(target.directory, cores):
+            control = load(source, *paced)["cpu_us_per_op"]
+        print(f"CPU per put: {running.result()['cpu_us_per_op']:.1f} us with the standby at {running.result()['rate']:,.0f}/s,"
+              f" {control:.1f} us beside a process that also uses {cores:.2f} cores", flush=True)
+        ratios.append(running.result()["cpu_us_per_op"] / control)
     return sorted(lags)[len(lags) * 99 // 100], ratios
 
 
@@ -73,10 +98,7 @@ def pause(source: Cluster, target: Cluster) -> float:
 
 @contextmanager
 def clusters(work: str) -> Iterator[tuple[Cluster, Cluster]]:
-    def cluster(name: str) -> Cluster:
-        contender = {"name": name, "program": harness.programs.FAIRLEAD, "flags": ["--quota-backend-bytes=-1"]}
-        return Cluster(contender, 3, work, harness.programs.FAIRLEADCTL)
-    with cluster("source") as source, cluster("target") as target:
+    with new_cluster(work, "source") as source, new_cluster(work, "target") as target:
         yield source, target
 
 
@@ -94,13 +116,8 @@ def main() -> int:
         with clusters(work) as (source, target):
             load(source, "fill", "--keys", (args.mib << 20) // FILL_VALUE_BYTES, "--value-bytes", FILL_VALUE_BYTES, "--timeout", 600)
             pauses = [pause(*((target, source) if number % 2 else (source, target))) for number in range(args.rounds)]
-    rows = [("p99 of the lag, in seconds", [lag], 1), ("source CPU with a standby, as a ratio", ratios, 1.15),
-            (f"pause of a switchover with {args.mib} MiB, in seconds", pauses, 2)]
-    for name, values, limit in rows:
-        print(f"{name}: {statistics.median(values):.2f} ({min(values):.2f} to {max(values):.2f}); the limit is {limit}")
-    failed = sum(statistics.median(values) > limit for _, values, limit in rows)
-    print(f"{len(rows) - failed} passed, {failed} failed")
-    return int(failed > 0)
+    return print_rows([("p99 of the lag, in seconds", [lag], 1), ("source CPU with a standby, as a ratio", ratios, 1.15),
+                       (f"pause of a switchover with {args.mib} MiB, in seconds", pauses, 2)])
 
 
 if __name__ == "__main__":

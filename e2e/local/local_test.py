@@ -209,7 +209,7 @@ def test_the_demo(tree):
     try:
         run = dev(["./dev", "demo", "--local"])
         assert run.returncode == 0 and run.stdout.count("greeting is hello") == 3, run.stdout + run.stderr
-        assert "served a put and a get" in run.stdout, run.stdout
+        assert "served a put and a get" in run.stdout and "/orders/1 is paid again" in run.stdout, run.stdout
         process = int((work / ".cache/fairlead/local-demo/pid").read_text())
         assert is_alive(process)
     finally:

@@ -62,7 +62,7 @@ verb_bench() {
     return
   fi
   case " $* " in *" -h "* | *" --help "*)
-    case $1 in kubernetes | replication | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
+    case $1 in archive | kubernetes | replication | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
     exec "$root/bench/run" --help
     ;;
   esac
@@ -75,10 +75,10 @@ verb_bench() {
     say "Backup and restore"
     exec python3 -B "$root/bench/backup.py" "${@:2}"
   fi
-  if [ "${1:-}" = replication ]; then
+  if [ "${1:-}" = replication ] || [ "${1:-}" = archive ]; then
     bench_programs fairleadctl fairlead-bench
-    say "Replication and switchover"
-    exec python3 -B "$root/bench/replication.py" "${@:2}"
+    say "The $1 benchmark"
+    exec python3 -B "$root/bench/$1.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
     bench_programs fairlead-bench

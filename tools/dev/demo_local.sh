@@ -62,6 +62,30 @@ local_show() {
   note "$(local_leader) is the leader; greeting is $value"
 }
 
+local_is_archiving() { local_value $local_cluster 'it["status"]["archive"]["lastRecoverableTime"]'; }
+local_undo_mistake() {
+  local time revision volume rollback
+  say "Turning on continuous backup to a volume"
+  local_ctl put /orders/1 paid >/dev/null
+  local_api $local_objects/persistentvolumeclaims -H 'Content-Type: application/json' -d '{"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "backups"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}' >/dev/null
+  local_api $local_cluster -X PATCH -H 'Content-Type: application/merge-patch+json' \
+    -d '{"spec": {"backup": {"store": {"volume": {"claimName": "backups"}}, "continuous": {}}}}' >/dev/null
+  wait_for 120 "the base backup" local_is_archiving || local_fail "the archiver is not running"
+  volume=$(local_value $local_objects/persistentvolumeclaims/backups 'it["spec"]["volumeName"]')
+  time=$(date -u +%FT%T.%3NZ)
+
+  say "A mistake: fairleadctl del --prefix /orders/, and then the history is compacted"
+  revision=$(local_ctl del --prefix /orders/ -w fields | sed -n 's/"Revision" : //p')
+  local_ctl compaction "$revision" >/dev/null
+
+  say "The repair: fairleadctl rollback --prefix /orders/ --from-archive VOLUME --to-time $time"
+  rollback=(local_ctl rollback --prefix /orders/ --from-archive "$local_dir/node/volumes/$volume" --to-time "$time")
+  wait_for 60 "the next upload" "${rollback[@]}" --dry-run || local_fail "the archive does not reach $time"
+  "${rollback[@]}" --yes 2>&1 | sed '/^read \|^To undo/d; s/^/   /'
+  note "/orders/1 is $(local_ctl get /orders/1 --print-value-only) again"
+}
+
 local_next_steps() {
   say "The cluster keeps running. Things to try:"
   echo
@@ -101,5 +125,6 @@ run_local_demo() {
   local_ctl put healed yes >/dev/null && [ "$(local_ctl get healed --print-value-only)" = yes ] ||
     local_fail "the healed cluster does not serve a put and a get"
   note "the healed cluster served a put and a get"
+  local_undo_mistake
   local_next_steps
 }

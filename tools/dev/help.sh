@@ -88,6 +88,7 @@ verb_help() {
       start [--rounds N] [--starts N]
                         time from startup to the first write; 1,000 starts and stops        2 min
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min
+      archive           a continuous backup's cost, lost writes and replay speed           3 min
       replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
