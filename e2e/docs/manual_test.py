@@ -10,7 +10,7 @@ WITH_ETCD = [ROOT / "README.md", *(ROOT / f"docs/{name}.md" for name in ("instal
 GUIDE = sorted(ROOT.glob("docs/guide/*.md"))
 # Only these pages may have untested blocks.
 PARTLY_TESTED = [ROOT / f"docs/{name}.md"
-                 for name in ("backup", "configure", "disaster-recovery", "security", "fairleadctl", "keep-versions")]
+                 for name in ("backup", "configure", "continuous-backup", "disaster-recovery", "security", "fairleadctl", "keep-versions")]
 SHELLS = {page: blocks.blocks_of(page.read_text(), every=page not in PARTLY_TESTED) for page in WITH_ETCD + GUIDE + PARTLY_TESTED}
 
 
