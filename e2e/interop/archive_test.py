@@ -235,7 +235,8 @@ def test_a_failing_store_and_denied_deletions_lose_nothing(work):
         return (403, "AccessDenied") if incoming.command == "DELETE" else fault[0] if incoming.command == "PUT" else None
 
     with bucket.proxy(inject) as env, archive.start(f"--listen-metrics=127.0.0.1:{port}", env=env) as archiver:
-        for fault[0] in (503, "SlowDown"), (507, "XMinioStorageFull"), "lost":
+        for response in (503, "SlowDown"), (507, "XMinioStorageFull"), "lost":
+            fault[0] = response
             archive.source.ctl("compaction", archive.source.put("key", str(fault))["header"]["revision"])
             wait_for("the lag to grow", lambda: metric("lag_seconds") > 1.5 and metric("queued_bytes") > 0)
             fault[0] = None

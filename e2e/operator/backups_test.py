@@ -16,7 +16,7 @@ import pytest
 from bucket import bucket, secret
 from fairlead_cluster import KubeCluster, uids
 from harness import ROOT, CallError, Json, Member, b64, call, programs
-from kube import Namespace, condition, is_true, name_of
+from kube import condition, is_true, name_of
 from page import Page
 from scenario import LOGS, deleting_operator, namespace, note
 from tasks import BACKUP, EVERYTHING, RESTORE, SCHEDULE, check_restored, create_task, run_task, wait_for_task

@@ -14,7 +14,6 @@ namespace fairlead::ops {
 
 namespace {
 
-using kube::at;
 using kube::string_at;
 using plan::Task;
 
