@@ -46,7 +46,7 @@ set(folders
   server/raft server/mvcc server/state
   server/io server/bolt server/storage
   server/tls server/net server/peer server/identity
-  proto
+  proto server/diagnosis
   server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
   server/node server/import server/replicator server/discovery_service server/member
   server/config server/bootstrap server/process server/failpoints server/sim server/main

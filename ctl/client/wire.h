@@ -13,14 +13,12 @@
 #include "base/status.h"
 #include "ctl/client/address.h"
 #include "ctl/client/client.h"
+#include "server/diagnosis/findings.h"
 
 namespace fairlead::ctl {
 
-struct Certificate {
-  std::string subject;
-  int64_t not_before = 0, not_after = 0;  // Unix seconds
-  bool authority = false;
-};
+using diagnosis::Certificate;
+
 // All of a PEM file. Empty where there is none.
 std::vector<Certificate> read_certificates(const std::string& file);
 

@@ -14,6 +14,7 @@
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/client.h"
+#include "ctl/client/wire.h"
 #include "ctl/doctor/screen.h"
 #include "ctl/doctor/verbs.h"
 

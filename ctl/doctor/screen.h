@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "ctl/cli/print.h"
-#include "ctl/doctor/findings.h"
-#include "ctl/doctor/survey.h"
+#include "ctl/doctor/take_survey.h"
+#include "server/diagnosis/findings.h"
 
 namespace fairlead::ctl {
 

@@ -9,10 +9,10 @@
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
 #include "ctl/client/client.h"
-#include "ctl/doctor/findings.h"
-#include "ctl/doctor/replication.h"
 #include "ctl/doctor/screen.h"
 #include "ctl/doctor/verbs.h"
+#include "server/diagnosis/findings.h"
+#include "server/diagnosis/replication.h"
 
 namespace fairlead::ctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "ctl/doctor/survey.h"
+#include "ctl/doctor/take_survey.h"
 #include "proto/fairlead.pb.h"
 
 namespace fairlead::ctl {

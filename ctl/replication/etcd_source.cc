@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/crc32c.h"
-#include "ctl/client/metrics.h"
+#include "ctl/client/http_get.h"
 
 namespace fairlead::ctl {
 

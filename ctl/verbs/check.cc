@@ -7,8 +7,8 @@
 #include "base/http/client.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/progress.h"
+#include "ctl/client/http_get.h"
 #include "ctl/client/load.h"
-#include "ctl/client/metrics.h"
 #include "ctl/verbs/verbs.h"
 
 namespace fairlead::ctl {

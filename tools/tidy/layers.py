@@ -19,6 +19,7 @@ STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
 DISCOVERY_SERVICE = "server/discovery_service"
+DIAGNOSIS = "server/diagnosis"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
 SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, API_V2,
@@ -56,6 +57,7 @@ LAYERS = {
     NODE: [PEER, STORAGE, IDENTITY, IO, STATE, RAFT, MVCC],
     IMPORT: [PEER, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
     REPLICATOR: [STATE, MVCC, "proto"],
+    DIAGNOSIS: ["proto"],
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
@@ -92,8 +94,8 @@ LAYERS = {
     BACKUP: [HTTP, OS],
     ARCHIVE: [BACKUP, REPLICATOR, STATE, MVCC, "proto"],
     CLI: [BACKUP, BOLT, "proto"],
-    CLIENT: [CLI, HTTP, X509, DNS, "proto"],
-    DOCTOR: [CLIENT, CLI, HTTP, "proto"],
+    CLIENT: [CLI, DIAGNOSIS, HTTP, X509, DNS, "proto"],
+    DOCTOR: [CLIENT, CLI, DIAGNOSIS, HTTP, "proto"],
     SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],

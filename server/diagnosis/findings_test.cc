@@ -1,8 +1,8 @@
-#include "ctl/doctor/findings.h"
+#include "server/diagnosis/findings.h"
 
 #include <gtest/gtest.h>
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 namespace {
 
 constexpr int64_t kNow = 1'800'000'000;
@@ -293,4 +293,4 @@ TEST(Findings, TextsUseBinaryUnitsAndCorrectPlurals) {
 }
 
 }  // namespace
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

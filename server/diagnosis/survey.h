@@ -1,21 +1,17 @@
 // What can be learnt of a cluster from outside, gathered at one moment from all of its members at once: who answers,
 // what each says of itself, its alarms, its page of metrics, its clock. Facts only; findings.h judges them.
-//
-// A member is asked at the endpoint that was given for it, else at the URLs that it advertises. Works on etcd too; what
-// only Fairlead's metrics say is absent there. Nothing is written. Threads: one call at a time; it starts some of its
-// own.
 #pragma once
 
-#include <chrono>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "ctl/client/client.h"
-#include "ctl/client/metrics.h"
+#include "proto/rpc.pb.h"
+#include "server/diagnosis/metrics.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
+
+namespace pb = etcdserverpb;
 
 // One member, or a given endpoint that belongs to none.
 struct MemberView {
@@ -60,13 +56,4 @@ struct Survey {
   std::string name_of(uint64_t id) const;
 };
 
-struct SurveyOptions {
-  bool metrics = true;
-  // Where the pages of metrics are, in the place of the members' client URLs (--metrics-urls); the member is told by
-  // the page itself.
-  std::vector<std::string> metrics_urls;
-};
-// `token`: filled by the first survey that logs in, so that later ones need not.
-Survey take_survey(const ClientOptions& options, const SurveyOptions& what, std::string& token);
-
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

@@ -1,4 +1,4 @@
-#include "ctl/doctor/survey.h"
+#include "ctl/doctor/take_survey.h"
 
 #include <time.h>
 
@@ -11,6 +11,7 @@
 #include "base/http/client.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/client/address.h"
+#include "ctl/client/http_get.h"
 #include "ctl/client/outage.h"
 
 namespace fairlead::ctl {
@@ -300,37 +301,6 @@ class Surveyor {
 };
 
 }  // namespace
-
-std::string MemberView::name() const {
-  if (!member.name().empty()) return member.name();
-  if (member.id() != 0) return go_hex(member.id());
-  return endpoint;
-}
-
-size_t Survey::voters() const {
-  return static_cast<size_t>(
-      std::count_if(members.begin(), members.end(), [](const MemberView& v) { return !v.member.islearner(); }));
-}
-size_t Survey::voters_answering() const {
-  return static_cast<size_t>(std::count_if(members.begin(), members.end(),
-                                           [](const MemberView& v) { return v.answers && !v.member.islearner(); }));
-}
-const MemberView* Survey::leader() const {
-  // After a change two may still think so: the newer term is right.
-  const MemberView* found = nullptr;
-  for (const MemberView& v : members)
-    if (v.is_leader() && (!found || v.status.raftterm() > found->status.raftterm())) found = &v;
-  return found;
-}
-const MemberView* Survey::by_id(uint64_t id) const {
-  for (const MemberView& v : members)
-    if (v.member.id() == id || (v.answers && v.status.header().member_id() == id)) return &v;
-  return nullptr;
-}
-std::string Survey::name_of(uint64_t id) const {
-  const MemberView* found = by_id(id);
-  return found ? found->name() : go_hex(id);
-}
 
 Survey take_survey(const ClientOptions& options, const SurveyOptions& what, std::string& token) {
   return Surveyor(options, what, token).run();

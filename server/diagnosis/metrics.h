@@ -7,10 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/http/client.h"
-#include "ctl/client/client.h"
-
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 
 class Metrics {
  public:
@@ -45,11 +42,4 @@ class Metrics {
   std::map<std::string, std::vector<Sample>> samples_;
 };
 
-http::Response http_get(const std::string& endpoint, const std::string& path, const TlsOptions& tls,
-                        std::chrono::nanoseconds timeout);
-inline http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls,
-                                    std::chrono::nanoseconds timeout) {
-  return http_get(endpoint, "/metrics", tls, timeout);
-}
-
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

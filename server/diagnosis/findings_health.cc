@@ -3,11 +3,11 @@
 #include <map>
 #include <set>
 
+#include "base/text.h"
 #include "base/units.h"
-#include "ctl/cli/go_format.h"
-#include "ctl/doctor/findings.h"
+#include "server/diagnosis/findings.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 namespace {
 
 constexpr double kSamplesMin = 10;  // below that many a quantile says little
@@ -60,7 +60,7 @@ void judge_round_trip(const MemberView& v, const Limits& limits, Findings& out) 
 
 void judge_peers(const Survey& s, const MemberView& v, const MemberView* before, const Limits& limits, Findings& out) {
   for (const MemberView& to : s.members) {
-    std::string id = go_hex(to.member.id());
+    std::string id = hex(to.member.id());
     if (&to == &v || !to.listed) continue;
     Metrics::Histogram h = recent(v, before, "etcd_network_peer_round_trip_time_seconds", {{"To", id}});
     double p99 = h.quantile(0.99);
@@ -269,4 +269,4 @@ Finding judge_disk(const DiskProbe& probe, const Limits& limits) {
   return f;
 }
 
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

@@ -8,10 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "ctl/client/wire.h"
-#include "ctl/doctor/survey.h"
+#include "server/diagnosis/survey.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 
 enum class Level : uint8_t { kOk, kUnknown, kWarn, kFail };
 const char* level_name(Level level);
@@ -40,6 +39,12 @@ Findings judge_service(const Survey& survey, const Limits& limits);
 // began.
 Findings judge_health(const Survey& survey, const Survey* earlier, const Limits& limits);
 
+struct Certificate {
+  std::string subject;
+  int64_t not_before = 0, not_after = 0;  // Unix seconds
+  bool authority = false;
+};
+
 // A certificate that was seen somewhere.
 struct SeenCertificate {
   std::string where;  // "m1, clients", "--cert"
@@ -63,4 +68,4 @@ std::string findings_summary(const Findings& findings);  // "0 errors, 1 warning
 
 std::string milliseconds(double seconds);  // "12.3 ms", for people
 
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

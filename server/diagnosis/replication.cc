@@ -1,8 +1,8 @@
-#include "ctl/doctor/replication.h"
+#include "server/diagnosis/replication.h"
 
 #include "base/units.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 
 std::string ReplicationView::text() const {
   std::string out = role + (seeding ? " (seeding)" : "") + ", timeline " + timeline;
@@ -42,4 +42,4 @@ void check_replication(const Survey& survey, Findings& out) {
   out.push_back({"replication", advice.empty() ? Level::kOk : Level::kWarn, "", view->text(), advice});
 }
 
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

@@ -1,15 +1,15 @@
 // The rules of `status`: does it serve, and will it go on?
-#include "ctl/doctor/findings.h"
+#include "server/diagnosis/findings.h"
 
 #include <algorithm>
 #include <cmath>
 #include <set>
 
+#include "base/text.h"
 #include "base/units.h"
-#include "ctl/cli/go_format.h"
-#include "ctl/doctor/replication.h"
+#include "server/diagnosis/replication.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 namespace {
 
 constexpr std::string_view kDamagedData = "damaged data: ";  // so begins what a member of ours says of its files
@@ -17,6 +17,8 @@ constexpr std::string_view kDamagedData = "damaged data: ";  // so begins what a
 constexpr double kQuotaWarnShare = 0.8;
 constexpr double kQuotaFailShare = 0.95;
 constexpr uint64_t kDiskFreeWarnBytes = 512ull << 20;
+
+std::string cluster_id_text(uint64_t id) { return std::string(16 - hex(id).size(), '0') + hex(id); }
 
 bool asks_who(const std::string& error) {
   return error.find("user name is empty") != std::string::npos ||
@@ -36,7 +38,7 @@ void judge_answers(const Survey& s, Findings& out) {
           {"members", Level::kWarn, v.name(),
            "was added with the peer URL " + (v.member.peerurls_size() > 0 ? v.member.peerurls(0) : "(none)") +
                " and has never started" + (v.member.islearner() ? "" : "; it already counts toward the quorum size"),
-           "start it with --initial-cluster-state=existing, or remove it: member remove " + go_hex(v.member.id())});
+           "start it with --initial-cluster-state=existing, or remove it: member remove " + hex(v.member.id())});
     } else if (asks_who(v.error)) {
       out.push_back({"members", Level::kFail, v.name(), "rejected the status request: " + v.error,
                      "authentication is enabled: pass a user with the root role in --user"});
@@ -57,7 +59,7 @@ void judge_answers(const Survey& s, Findings& out) {
     else if (v.answers)
       out.push_back(
           {"cluster-id", Level::kFail, v.endpoint,
-           "belongs to the cluster " + go_hex16(v.status.header().cluster_id()) + ", not to " + go_hex16(s.cluster_id),
+           "belongs to the cluster " + cluster_id_text(v.status.header().cluster_id()) + ", not to " + cluster_id_text(s.cluster_id),
            "drop it from --endpoints; if both should be one cluster, a member was started with "
            "--initial-cluster-state=new instead of joining: remove it, delete its data and add it again"});
     else if (asks_who(v.error))
@@ -213,7 +215,7 @@ void judge_learners(const Survey& s, const Limits& limits, Findings& out) {
                      "promote it after it has caught up"});
     else
       out.push_back({"learners", Level::kWarn, v.name(), "is a learner that has caught up but was not promoted",
-                     "member promote " + go_hex(v.member.id()) + ", or member remove"});
+                     "member promote " + hex(v.member.id()) + ", or member remove"});
   }
 }
 
@@ -309,4 +311,4 @@ Findings judge_service(const Survey& s, const Limits& limits) {
   return out;
 }
 
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
-#include "ctl/doctor/findings.h"
+#include "server/diagnosis/findings.h"
 
-namespace fairlead::ctl {
+namespace fairlead::diagnosis {
 
 struct ReplicationView {
   std::string role, timeline;
@@ -20,4 +20,4 @@ struct ReplicationView {
 std::optional<ReplicationView> replication_of(const Survey& survey);
 void check_replication(const Survey& survey, Findings& out);
 
-}  // namespace fairlead::ctl
+}  // namespace fairlead::diagnosis

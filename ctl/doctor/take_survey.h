@@ -1,0 +1,21 @@
+// Collects the status and metrics of all members in parallel, from Fairlead or etcd. A member is queried at the endpoint
+// that was given for it, or else at the URLs that it advertises. Nothing is written. Only one call may run at a time.
+#pragma once
+
+#include "ctl/client/client.h"
+#include "server/diagnosis/survey.h"
+
+namespace fairlead::ctl {
+
+using namespace diagnosis;
+
+struct SurveyOptions {
+  bool metrics = true;
+  // Where the pages of metrics are, in the place of the members' client URLs (--metrics-urls); the member is told by
+  // the page itself.
+  std::vector<std::string> metrics_urls;
+};
+// `token`: filled by the first survey that logs in, so that later ones need not.
+Survey take_survey(const ClientOptions& options, const SurveyOptions& what, std::string& token);
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,40 @@
+#include "server/diagnosis/survey.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+
+namespace fairlead::diagnosis {
+
+std::string MemberView::name() const {
+  if (!member.name().empty()) return member.name();
+  if (member.id() != 0) return hex(member.id());
+  return endpoint;
+}
+
+size_t Survey::voters() const {
+  return static_cast<size_t>(
+      std::count_if(members.begin(), members.end(), [](const MemberView& v) { return !v.member.islearner(); }));
+}
+size_t Survey::voters_answering() const {
+  return static_cast<size_t>(std::count_if(members.begin(), members.end(),
+                                           [](const MemberView& v) { return v.answers && !v.member.islearner(); }));
+}
+const MemberView* Survey::leader() const {
+  // After a change two may still think so: the newer term is right.
+  const MemberView* found = nullptr;
+  for (const MemberView& v : members)
+    if (v.is_leader() && (!found || v.status.raftterm() > found->status.raftterm())) found = &v;
+  return found;
+}
+const MemberView* Survey::by_id(uint64_t id) const {
+  for (const MemberView& v : members)
+    if (v.member.id() == id || (v.answers && v.status.header().member_id() == id)) return &v;
+  return nullptr;
+}
+std::string Survey::name_of(uint64_t id) const {
+  const MemberView* found = by_id(id);
+  return found ? found->name() : hex(id);
+}
+
+}  // namespace fairlead::diagnosis
