@@ -45,6 +45,32 @@ TEST(NodeMemory, AnAbsentVoterStillLimitsTheData) {
   EXPECT_TRUE(cluster.put(0, "k", "v").is_ok());
 }
 
+TEST(NodeMemory, ASlowLogDoesNotPostponeCheckpoints) {
+  constexpr uint64_t kMemory = 128 << 20;
+  const std::string value(100'000, 'v');
+  for (size_t leader : {0, 2}) {
+    TestCluster cluster(3, [&](size_t member, Config& c) { c.memory_bytes = member == 2 ? kMemory : 1 << 30; });
+    cluster.form();
+    ASSERT_TRUE(cluster.make_leader(leader));
+    cluster.world().disk(cluster.host(2)).faults.write_latency = 200 * io::kMillisecond;
+    for (int i = 0; i < 200; ++i) {
+      ASSERT_TRUE(cluster.put(0, "k", value).is_ok());
+      ASSERT_LT(cluster.node(2).keyspace().checkpoint_memory(), MemoryPlan{kMemory}.checkpoint() + 2 * value.size());
+    }
+    EXPECT_TRUE(cluster.wait([&] { return cluster.node(2).applied() == cluster.node(0).applied(); }));
+  }
+}
+
+TEST(NodeMemory, ALeaderThatWaitsForItsStalledLogTransfersLeadership) {
+  TestCluster cluster(3, [](size_t, Config& c) { c.memory_bytes = 128 << 20; });
+  cluster.form();
+  ASSERT_TRUE(cluster.make_leader(2));
+  cluster.world().disk(cluster.host(2)).faults.write_latency = 600 * io::kSecond;
+  for (int i = 0; i < 200 && cluster.node(2).applied() >= cluster.node(0).applied(); ++i)
+    ASSERT_TRUE(cluster.put(0, "k", std::string(100'000, 'v')).is_ok());
+  EXPECT_TRUE(cluster.wait([&] { return !cluster.node(2).is_leader(); }, 5 * io::kSecond));
+}
+
 TEST(NodeMemory, AStreamedListOfLargeValuesDoesNotEvictTheCache) {
   TestCluster cluster(1, [](size_t, Config& c) { c.value_cache_bytes = 2 << 20; });
   cluster.form();

@@ -11,6 +11,14 @@ namespace {
 constexpr uint64_t kManifestBytes = 4096;  // also keeps tools that divide by the size happy with an empty store
 constexpr size_t kCacheChunksPerIteration = 16;
 
+// Returns true if applied writes fill the memory for a checkpoint, which cannot start until the log is durable or the
+// store is free. Applying must then pause, or it could stay ahead of a slow log forever. A partly applied entry
+// continues, because no checkpoint can start before it ends.
+bool checkpoint_blocked(Replica& replica, const Checkpointer& checkpointer) {
+  return (replica.state().applied() > replica.raft->durable_index() || replica.store->busy()) &&
+         replica.keyspace().checkpoint_memory() >= checkpointer.memory_max() && !replica.keyspace().applying();
+}
+
 }  // namespace
 
 // ---- an iteration
@@ -29,6 +37,8 @@ void Node::iterate() {
   barrier_.submit();
   drain_ready();
   install_.acknowledge_if_log_kept();
+  // A checkpoint that waited for the log must start before applying gets ahead of the log again.
+  if (replica_->keyspace().checkpoint_memory() >= checkpointer_.memory_max()) checkpointer_.maybe_checkpoint();
   applier_.apply_committed();
   drain_ready();  // what applying released: more to hand out, reads that are through
   barrier_.release();
@@ -191,6 +201,11 @@ void Node::tick() {
                             {{"took-ms", (now - last_iteration_) / io::kMillisecond}});
   }
   log_writer_.tick();
+  // A leader that cannot apply because its log is stalled would let its requests time out.
+  if (is_leader() && applied() > raft().durable_index() && checkpoint_blocked(*replica_, checkpointer_) &&
+      now - applier_.last_applied_at() > config().election_timeout &&
+      replica_->raft->transfer_leader(raft().transfer_candidate()).is_ok())
+    replica_->logger().warn("transferring leadership because a write to the WAL is stalled");
   if (replica_->raft->is_leader() && late > replica_->config.heartbeat_interval) ++replica_->stats.heartbeats_late;
   // Missed ticks are not made up for: what the others said meanwhile may not be read yet, and who stood still with this
   // member, as on a suspended machine, said nothing. Neither is a reason to elect, or to give up leading.
@@ -270,7 +285,8 @@ Node::Node(std::unique_ptr<Replica> replica)
                {.on_applied = [this](const state::Effects& effects, io::Nanos began) { on_applied(effects, began); },
                 .awaits_repair = [this](const Status& why) { return repair_.apply_waits(why); },
                 .backlog_full = [this] { return watches_.hub().backlog_full(); },
-                .checkpoint_behind = [this] { return checkpointer_.behind(1); },
+                .checkpoint_behind =
+                    [this] { return checkpointer_.behind(1) || checkpoint_blocked(*replica_, checkpointer_); },
                 .response_limit =
                     [this](const state::Envelope& entry) {
                       return proposals_.awaits(entry) ? std::optional(reads_.response_memory_available())
