@@ -19,7 +19,7 @@ target_compile_options(fairlead_proto PRIVATE -w)
 fairlead_precompile(fairlead_proto google/protobuf/generated_message_bases.h google/protobuf/reflection_ops.h google/protobuf/wire_format.h)
 target_link_libraries(fairlead_proto PUBLIC Deps::protobuf)
 
-foreach(name rpc fairlead lock election)
+foreach(name rpc fairlead replication lock election)
   add_custom_command(
     OUTPUT ${out}/proto/${name}.grpc.pb.cc ${out}/proto/${name}.grpc.pb.h
     COMMAND ${FAIRLEAD_PROTOC} -I ${CMAKE_SOURCE_DIR} --grpc_out=${out} --plugin=protoc-gen-grpc=${FAIRLEAD_GRPC_PLUGIN} proto/${name}.proto

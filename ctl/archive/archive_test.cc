@@ -2,6 +2,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "ctl/archive/follower.h"
 #include "ctl/archive/maintenance.h"
 #include "ctl/archive/replay.h"
 #include "ctl/archive/uploader.h"
@@ -38,7 +39,8 @@ class Archive : public testing::Test, replicator::Environment {
 
   std::string root() const { return path_.substr(1) + "/name/"; }
   void begin(uint64_t generation) {
-    uploader_ = std::make_unique<Uploader>(session_, generation_dir(root(), generation, 7), Header{generation, 1});
+    uploader_ = std::make_unique<Uploader>(session_, generation_dir(root(), generation, position_.timelines(0).id()),
+                                           Header{generation, 1});
   }
   Status poll(const std::string& records = "") {
     clock_ += 1000;
@@ -78,6 +80,42 @@ class Archive : public testing::Test, replicator::Environment {
   Catalog catalog_{store_};
   std::unique_ptr<Uploader> uploader_;
 };
+
+TEST_F(Archive, ADamagedPredecessorDoesNotHideItsReplacement) {
+  write(17);
+  merge();
+  const File file = load()[0].files[0];
+  std::fstream("/" + file.name).seekp(static_cast<std::streamoff>(file.bytes / 2)) << "damage";
+  begin(2);
+  clock_ -= 2000;
+  position_.set_revision(16);
+  write(1);
+  EXPECT_EQ(restore({})->revision, 17);
+  EXPECT_EQ(restore({.skip_damaged = true})->revision, 17);
+}
+
+TEST_F(Archive, AFollowerWaitsWhileTheNewestBaseIsDamaged) {
+  write(2);
+  begin(2);
+  write(2);
+  std::filesystem::remove("/" + load()[1].files[0].name);
+  ArchiveSource source(session_.env, store_, {root(), "", {}, session_.unix_ms});
+  EXPECT_EQ(source.status().code(), Code::kUnavailable);
+}
+
+TEST_F(Archive, APastOverlapOfTimelinesIsNotAmbiguous) {
+  write(10);
+  position_.mutable_timelines(0)->set_id(8);
+  begin(2);
+  clock_ -= 5000;
+  write(1);
+  EXPECT_EQ(restore({}).code(), Code::kInvalidArgument);
+  position_.mutable_timelines(0)->set_id(7);
+  begin(3);
+  clock_ += kHour;
+  write(1);
+  EXPECT_EQ(restore({})->revision, 13);
+}
 
 TEST_F(Archive, AnIdleHourIsRecoverableAndTiny) {
   write(1);

@@ -100,6 +100,7 @@ Result<ClusterStatus> Archiver::source_status() {
   if (!status.is_ok()) return source_error(status.status());
   if (status->role() == ClusterStatus::STANDBY)
     return source_error(unavailable("the source is a standby; archiving begins when it is promoted"));
+  timeline_ = replicator::timeline_of(*status);
   return status;
 }
 
@@ -218,6 +219,7 @@ void Archiver::publish(const std::vector<Generation>& all) {
     report_.bytes += g.bytes();
     if (g.base() == nullptr) continue;
     if (report_.first_ms == 0) report_.first_ms = g.first_ms();
+    if (timeline_ != 0 && g.timeline != timeline_) continue;
     report_.last_ms = g.last_ms();
     if (!follows_gap(all, g)) continue;
     ++report_.gaps;

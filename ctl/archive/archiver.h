@@ -49,6 +49,7 @@ class Archiver {
   std::list<std::unique_ptr<Recorder>> retired_;
   std::string unusable_;  // the directory of a generation that must not be continued
   bool attached_before_ = false;
+  uint64_t timeline_ = 0;  // the source's, once it has responded
   int64_t check_at_ = 0, base_at_ = 0, base_pause_ms_ = 0, scrub_at_ = 0, sweep_at_ = 0;
   std::unique_ptr<Cursor> scrubber_;
 

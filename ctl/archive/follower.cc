@@ -24,7 +24,15 @@ Status for_replicator(const Status& status) {
 Status ArchiveSource::refresh() {
   ASSIGN_OR_RETURN(generations_, catalog_.load(options_.dir));
   RETURN_IF_ERROR(select_archive(generations_, options_.name));
+  Status damage;  // Without the newest base backup, the source would seem to have lost revisions.
+  for (const Generation& g : generations_) {
+    if (g.base() != nullptr)
+      damage = {};
+    else if (!g.problem.is_ok())
+      damage = g.problem;
+  }
   std::erase_if(generations_, [](const Generation& g) { return g.base() == nullptr; });
+  RETURN_IF_ERROR(damage);
   return generations_.empty()
              ? not_found("there is no archive with a complete base backup in " + catalog_.store().url(options_.dir))
              : Status();

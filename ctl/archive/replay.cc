@@ -159,11 +159,20 @@ Result<Replay> Replay::open(Catalog& catalog, const std::vector<Generation>& all
     const std::optional<size_t> found = file_with(g, goal);
     if (!found) continue;
     if (chosen != nullptr) {
-      if (is_ambiguous(*chosen, g, goal))
+      const auto supersedes = [&](const Generation& later) {
+        return goal.is_latest() && &later > &g && later.last_ms() >= chosen->last_ms();
+      };
+      if (is_ambiguous(*chosen, g, goal) && std::ranges::none_of(all, supersedes))
         return invalid_argument(
             "several histories match; choose one with --timeline, or use its directory as the URL:\n  " +
             chosen->window() + "\n  " + g.window());
-      if (goal.is_latest() && outlasts(*chosen, g)) continue;
+      if (goal.is_latest() && outlasts(*chosen, g) && (chosen->problem.is_ok() || goal.skip_damaged)) {
+        // It may have been replaced because of damage that a listing does not show.
+        Status chain =
+            Cursor(catalog, *chosen, 1).read_to(chosen->files.back().last, [](const Block&) { return true; });
+        if (chain.is_ok()) continue;
+        if (chain.code() != Code::kDataLoss) return chain;
+      }
       if (has_point_at(chosen->files[file], goal) && !has_point_at(g.files[*found], goal)) continue;
     }
     chosen = &g;

@@ -13,6 +13,7 @@
 #include "ctl/client/bulk.h"
 #include "ctl/snapshot/archives.h"
 #include "ctl/verbs/verbs.h"
+#include "proto/replication.grpc.pb.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -69,11 +70,32 @@ struct Archived {
   std::map<std::string, mvccpb::KeyValue> keys;
 };
 
-Result<Archived> read_archived(Context& c) {
-  const archive::Goal goal = goal_of(c);
+// Returns 0 if the cluster has none. For etcd, the cluster ID stands for the timeline.
+uint64_t own_timeline(Client& client) {
+  using fairleadpb::Replication;
+  fairleadpb::ReplicationStatus reply;
+  const grpc::Status status =
+      client.call<Replication>(&Replication::Stub::Status, fairleadpb::ReplicationStatusRequest(), &reply, true);
+  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
+    pb::MemberListResponse members;
+    must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &members, true));
+    return members.header().cluster_id();
+  }
+  must(status);
+  return reply.timelines().empty() ? 0 : reply.timelines().rbegin()->id();
+}
+
+Result<Archived> read_archived(Context& c, Client& client) {
+  archive::Goal goal = goal_of(c);
   const backup::Location location = open_location(c, c.text("from-archive"));
   archive::Catalog catalog(*location.store);
   ASSIGN_OR_RETURN(const auto generations, find_generations(catalog, location, c.text("backup-name")));
+  // Other timelines serve only the points before the cluster's own began.
+  const uint64_t own = goal.timeline != 0 ? goal.timeline : own_timeline(client);
+  for (const archive::Generation& g : generations)
+    if (g.timeline == own && g.base() != nullptr &&
+        (goal.time_ms >= g.first_ms() || goal.revision >= g.first_revision()))
+      goal.timeline = own;
   ASSIGN_OR_RETURN(const archive::Replay replay, archive::Replay::open(catalog, generations, goal, encryption_key(c)));
   Archived out;
   size_t bytes = 0;
@@ -396,7 +418,7 @@ void rollback(Context& c) {
   std::optional<Archived> archived;
   if (c.given("from-archive")) {
     begin_result(c, backup::Reason::kError);
-    Result<Archived> read = read_archived(c);
+    Result<Archived> read = read_archived(c, client);
     if (!read.is_ok()) fail_backup(read.status());
     archived = *std::move(read);
   }

@@ -319,6 +319,22 @@ def test_a_prefix_is_restored_after_a_compaction(archive):
     assert "0 put, 0 deleted" in source.ctl(*rollback).stdout
 
 
+def test_rollback_and_status_use_the_clusters_own_timeline(archive, work):
+    source, port = archive.source, free_port()
+    other = Archive(work, Member(work, "other").start(), archive.url)
+    other.key_flag = archive.key_flag
+    with archive.start(f"--listen-metrics=127.0.0.1:{port}") as archiver:
+        archive.put("key", "own")
+        with other.start():
+            other.put("key", "foreign")
+        end = archive.spans()[-1]["to"]
+        archiver.wait_until("a later time", lambda: source.put("key", "wrong") and seconds_of(
+            request("GET", f"http://127.0.0.1:{port}/status").json().get("lastRecoverableTime", end)) > seconds_of(end))
+    for flag in "--to-rev=2", f"--to-time={end}":
+        source.ctl("rollback", "--prefix=key", f"--from-archive={archive.url}", archive.key_flag, flag, "--yes")
+        assert source.get("key") == "own"
+
+
 def test_a_standby_follows_the_archive_across_generations_and_gaps(archive, work):
     source, standby = archive.source, Member(work, "standby").start()
 
