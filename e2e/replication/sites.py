@@ -1,6 +1,7 @@
 """Helpers for tests with a source and a target cluster."""
 
 import contextlib
+import functools
 import itertools
 import json
 import socket
@@ -74,8 +75,10 @@ def read(cluster: Cluster, *flags: object) -> Json:
 
 
 def enable_auth(cluster: Cluster, password: str) -> None:
-    for command in f"user add root:{password}", "role add root", "user grant-role root root", "auth enable":
-        cluster.ctl(*command.split())
+    for command in f"user add root:{password}", "role add root", "user grant-role root root":
+        cluster.ctl("--command-timeout=30s", *command.split())
+    for member in cluster:  # The call is idempotent, and returns after that member has applied it.
+        wait_for("auth to be enabled", functools.partial(member.ctl, f"--user=root:{password}", "auth", "enable"))
 
 
 @contextlib.contextmanager
