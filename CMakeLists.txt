@@ -22,6 +22,7 @@ option(FAIRLEAD_STATIC_GRPC "link gRPC, Protobuf, Abseil and pugixml statically 
 option(FAIRLEAD_PLANTED "compile in the planted bugs that the simulator must find; never in a release" OFF)
 option(FAIRLEAD_FAILPOINTS "compile in the failpoints of base/failpoint.h; never in a release" OFF)
 option(FAIRLEAD_OPERATOR "build the Kubernetes operator" ON)
+option(FAIRLEAD_CONSOLE "embed the web console, which needs Node.js and npm to build" ON)
 option(FAIRLEAD_PRECOMPILE "parse the headers that most of a target's files need once" ON)
 option(FAIRLEAD_UNITY "compile each list of sources as one translation unit" ON)
 option(FAIRLEAD_FUZZ "build the fuzz targets, with clang" OFF)
@@ -48,7 +49,7 @@ set(folders
   server/tls server/net server/peer server/identity
   proto server/diagnosis
   server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
-  server/node server/import server/replicator server/discovery_service server/member
+  server/node server/import server/replicator server/discovery_service server/console server/member
   server/config server/bootstrap server/process server/failpoints server/sim server/main
   ctl/backup ctl/archive ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/replication ctl/verbs ctl/v2 ctl
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron

@@ -16,7 +16,8 @@ from packages import Package, copy_licenses, fields, owners, source_of
 # The code of curl comes from FAIRLEAD_CURL_ARCHIVE or from a shared library.
 HEADERS_ONLY = ("linux-libc-dev", "libcurl4-openssl-dev")
 NOTICE = """\
-The programs are statically linked with the libraries whose licences are in this directory.
+The programs are statically linked with the libraries whose licences are in this directory. The server also contains
+the JavaScript libraries of its web console, and serves their licences at /ui/licenses.txt.
 
 glibc and libxcrypt are under the GNU LGPL 2.1 (common-licenses/LGPL-2.1). To link the programs with a modified version, install it and
 run `./dev package` in Fairlead's source, at the commit that `fairlead --version` prints.

@@ -22,6 +22,7 @@ from packages import fields, source_of
 Json = dict[str, Any]
 Controls = list[dict[str, str]]
 DPKG_STATUS_DIR = "var/lib/dpkg/status.d/"
+CONSOLE_LOCK_FILE = Path(__file__).resolve().parents[1] / "server/console/web/package-lock.json"
 LICENSES = [{"license": {"id": "Apache-2.0"}}]
 ALIASES = {"etcd": "fairlead", "etcdctl": "fairleadctl", "etcdutl": "fairleadctl"}
 
@@ -51,6 +52,17 @@ class Sbom:
         self.components[purl] = {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl}
         return purl
 
+    def add_console_packages(self) -> list[str]:
+        """Returns the package URLs of the libraries that are bundled into the server."""
+        purls = []
+        for path, package in json.loads(CONSOLE_LOCK_FILE.read_text())["packages"].items():
+            name = path.rpartition("node_modules/")[2]
+            if name and not package.get("dev") and "esbuild" not in name:
+                purls.append(purl := f"pkg:npm/{name}@{package['version']}")
+                self.components[purl] = {"type": "library", "bom-ref": purl, "name": name, "version": package["version"], "purl": purl,
+                                         "licenses": [{"expression": package["license"]}]}
+        return purls
+
     def add_artifact(self, reference: str, component: Json, shared: Controls, programs: dict[str, tuple[bytes, Controls]]) -> None:
         self.components[reference] = component | {"bom-ref": reference, "components": []}
         self.dependencies["release"].append(reference)
@@ -61,6 +73,8 @@ class Sbom:
                                                              "version": self.version, "hashes": sha256(data), "licenses": LICENSES})
             self.dependencies[f"{reference}#{name}"] = sorted(
                 {self.add_package(control) for control in compiled_in if source_of(control)[0] not in shared_sources})
+            if ALIASES.get(name, name) == "fairlead":
+                self.dependencies[f"{reference}#{name}"] += self.add_console_packages()
 
     def add_file(self, file: Path, programs: dict[str, bytes], compiled_in: dict[str, Controls]) -> None:
         self.add_artifact(file.name, {"type": "file", "name": file.name, "hashes": sha256(file.read_bytes())}, [],

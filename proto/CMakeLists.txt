@@ -1,6 +1,6 @@
 # fairlead_proto: messages only. fairlead_proto_grpc: gRPC C++ client stubs besides, for ctl, the operator and bench;
 # the server does not link it.
-set(names kv auth rpc fairlead replication lock election health reflection otlp)
+set(names kv auth rpc fairlead replication console lock election health reflection otlp)
 set(out ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${out})
 foreach(name ${names})
@@ -19,7 +19,7 @@ target_compile_options(fairlead_proto PRIVATE -w)
 fairlead_precompile(fairlead_proto google/protobuf/generated_message_bases.h google/protobuf/reflection_ops.h google/protobuf/wire_format.h)
 target_link_libraries(fairlead_proto PUBLIC Deps::protobuf)
 
-foreach(name rpc fairlead replication lock election)
+foreach(name rpc fairlead replication console lock election)
   add_custom_command(
     OUTPUT ${out}/proto/${name}.grpc.pb.cc ${out}/proto/${name}.grpc.pb.h
     COMMAND ${FAIRLEAD_PROTOC} -I ${CMAKE_SOURCE_DIR} --grpc_out=${out} --plugin=protoc-gen-grpc=${FAIRLEAD_GRPC_PLUGIN} proto/${name}.proto

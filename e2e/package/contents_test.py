@@ -195,5 +195,6 @@ def test_each_library_of_the_sbom_has_a_licence(arch, archive, deb):
         purls = urllib.parse.unquote(" ".join(purl for one in dependencies if one["ref"].startswith(file) for purl in one["dependsOn"]))
         packages = dict(re.findall(r"/([^/@]+)@\S+arch=(\w+)", purls))
         assert packages.items() >= {"curl": "source", "libc6-dev": arch, "libssl-dev": arch, "nlohmann-json3-dev": "all"}.items()
+        assert "pkg:npm/preact@" in purls
         assert packages.keys() == {path.stem for path in licenses.glob("*.copyright")}
         assert (licenses / "common-licenses/LGPL-2.1").exists() and "glibc=" in (licenses / "README").read_text()

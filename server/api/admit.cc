@@ -14,8 +14,9 @@ constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a str
 constexpr std::string_view kSnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
 bool uses_keys(std::string_view path) {
-  for (std::string_view service : {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/",
-                                   "/v3lockpb.Lock/", "/v3electionpb.Election/", "/fairleadpb.KV/"})
+  for (std::string_view service :
+       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/v3lockpb.Lock/",
+        "/v3electionpb.Election/", "/fairleadpb.KV/", "/fairleadpb.Browse/"})
     if (path.starts_with(service)) return true;
   return false;
 }
@@ -60,6 +61,7 @@ Status Admission::check_method_allowed(std::string_view path) const {
     return replication.rejection();
   if (!node_.is_learner()) return {};
   bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
+                path.starts_with("/fairleadpb.Browse/") || path.starts_with("/fairleadpb.Diagnostics/") ||
                 path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
   return served ? Status() : node::err_not_for_learner();
 }

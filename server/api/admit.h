@@ -45,7 +45,7 @@ class Admission {
     bool needs_leader = false;  // the stream is closed when the leader is lost
   };
 
-  // A learner serves Range (serializable), Status and Snapshot only.
+  // A learner serves Range (serializable), Status, Snapshot and the console's services only.
   Status check_method_allowed(std::string_view path) const;
   void count_client_version(bool unary, std::string_view version);
   void end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches);

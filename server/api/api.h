@@ -93,6 +93,10 @@ class Api {
 
   // For pages that parts above the Api serve.
   AccessControl& access() { return access_; }
+  HttpEndpoints& http() { return http_; }
+  Metrics& metrics() { return metrics_; }
+  const MaintenanceService& maintenance() const { return maintenance_; }
+  telemetry::RequestLog& requests() { return requests_; }
 
   void on_role_changed() { admission_.on_role_changed(); }
 
@@ -100,7 +104,6 @@ class Api {
   void flush_traces(std::function<void()> done);
 
   // For tests.
-  telemetry::RequestLog& requests() { return requests_; }
   telemetry::Tracer* tracer() { return tracer_.get(); }
   size_t snapshots_open() const { return snapshot_.stats().open; }
   const std::vector<ClientVersion>& client_versions() const { return admission_.client_versions(); }

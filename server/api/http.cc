@@ -82,6 +82,7 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
     world_.log->warn("rejecting HTTP request to prevent DNS rebinding attacks", {{"host", host}});
     return reply->send(net::plain_error(421, unknown_host_text(host)));
   }
+  if (console_ && console_(request, reply)) return;
   bool gateway = options_.gateway_enabled && gateway::is_gateway_path(request.path);
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
   if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())

@@ -35,6 +35,8 @@ class HttpEndpoints {
   // Installs the HTTP handler in `endpoints`. The JSON gateway calls the gRPC methods in `methods`.
   void add_client_endpoints(net::Router& endpoints, net::Router& methods);
   void add_metrics_endpoints(net::Router& router);
+  void set_console(EndpointHandler handler) { console_ = std::move(handler); }  // Its responses get no CORS headers.
+  const gateway::GatewayOptions& gateway_options() const { return options_.gateway; }
 
  private:
   void serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
@@ -46,6 +48,7 @@ class HttpEndpoints {
   Metrics& metrics_;
   DebugEndpoints& debug_;
   HttpOptions options_;
+  EndpointHandler console_;
 };
 
 }  // namespace fairlead::api

@@ -14,12 +14,12 @@ class MaintenanceService final : public Service {
   using Service::Service;
 
   void add_routes(net::Router& router);
+  Bytes status_reply() const;
   // These return the durations of completed calls.
   const Histogram<15>& hash_seconds() const { return hash_seconds_; }
   const Histogram<15>& hash_kv_seconds() const { return hash_kv_seconds_; }
 
  private:
-  Bytes status_reply() const;
   void alarm(net::CallRef call, const Bytes& in);
   void hash_kv(net::CallRef call, const Bytes& in);
   void remember_hash(const storage::HashKv& kv);

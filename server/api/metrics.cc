@@ -406,6 +406,7 @@ void add_tls(telemetry::Page& page, const std::vector<TlsSide>& all) {
 // page.
 void Metrics::serve(net::HttpReplyPtr reply) {
   net::HttpResponse r = net::HttpResponse::text(200, text());
+  node_.take_iteration_longest_ns();
   r.content_type = "text/plain; version=0.0.4; charset=utf-8";
   reply->send(std::move(r));
 }
@@ -454,7 +455,7 @@ std::string Metrics::text() {
              node_.watches().hub().backlog_full());
   page.gauge("fairlead_turn_longest_seconds",
              "The longest time that one event loop iteration spent on Raft, apply and watches since the last scrape.",
-             static_cast<double>(node_.take_iteration_longest_ns()) / 1e9);
+             static_cast<double>(node_.stats().iteration_longest_ns) / 1e9);
   page.gauge("fairlead_unix_time_seconds", "This member's clock at the time of the scrape, in Unix time.",
              static_cast<double>(world_.loop->wall_ms()) / 1e3);
   page.gauge("fairlead_build_info", "The running Fairlead version, in the 'version' label.", 1,

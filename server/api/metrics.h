@@ -61,9 +61,9 @@ class Metrics {
   void set_extra_metrics(std::function<void(telemetry::Page&)> add) { add_extra_metrics_ = std::move(add); }
 
   void serve(net::HttpReplyPtr reply);
+  std::string text();  // renders all metrics in the Prometheus text format
 
  private:
-  std::string text();  // renders all metrics in the Prometheus text format
   void add_requests(telemetry::Page& page) const;
 
   io::World world_;  // event loop, network, disk and logger

@@ -57,11 +57,11 @@ void judge_answers(const Survey& s, Findings& out) {
       out.push_back({"members", Level::kWarn, v.endpoint, "is not in the cluster's list of members",
                      "if it was removed, stop it and drop it from --endpoints"});
     else if (v.answers)
-      out.push_back(
-          {"cluster-id", Level::kFail, v.endpoint,
-           "belongs to the cluster " + cluster_id_text(v.status.header().cluster_id()) + ", not to " + cluster_id_text(s.cluster_id),
-           "drop it from --endpoints; if both should be one cluster, a member was started with "
-           "--initial-cluster-state=new instead of joining: remove it, delete its data and add it again"});
+      out.push_back({"cluster-id", Level::kFail, v.endpoint,
+                     "belongs to the cluster " + cluster_id_text(v.status.header().cluster_id()) + ", not to " +
+                         cluster_id_text(s.cluster_id),
+                     "drop it from --endpoints; if both should be one cluster, a member was started with "
+                     "--initial-cluster-state=new instead of joining: remove it, delete its data and add it again"});
     else if (asks_who(v.error))
       out.push_back({"members", Level::kFail, v.endpoint, "rejected the status request: " + v.error,
                      "authentication is enabled: pass a user with the root role in --user"});

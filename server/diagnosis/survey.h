@@ -13,6 +13,23 @@ namespace fairlead::diagnosis {
 
 namespace pb = etcdserverpb;
 
+// The checks may use only metrics with these prefixes, because the console collects no others.
+inline constexpr std::string_view kSurveyMetrics[] = {"etcd_debugging_mvcc_compact_revision",
+                                                      "etcd_debugging_mvcc_current_revision",
+                                                      "etcd_debugging_mvcc_keys_total",
+                                                      "etcd_disk_wal_fsync_",
+                                                      "etcd_network_active_peers",
+                                                      "etcd_network_peer_round_trip_",
+                                                      "fairlead_build_info",
+                                                      "fairlead_data_memory_",
+                                                      "fairlead_disk_free_bytes",
+                                                      "fairlead_memory_limit_bytes",
+                                                      "fairlead_replication_",
+                                                      "fairlead_tls_certificate_",
+                                                      "fairlead_unix_time_seconds",
+                                                      "fairlead_uptime_seconds",
+                                                      "process_"};
+
 // One member, or a given endpoint that belongs to none.
 struct MemberView {
   bool listed = false;   // the cluster knows it

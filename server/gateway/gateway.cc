@@ -167,7 +167,9 @@ class GatewayCall final : public net::ServerCall {
     return request_.header("grpc-metadata-" + std::string(name));
   }
   std::string_view peer_address() const override { return request_.peer_address; }
-  std::string_view peer_common_name() const override { return {}; }  // a certificate is nobody's here, as in etcd
+  std::string_view peer_common_name() const override {
+    return options_.certificate_is_user ? std::string_view(request_.peer_common_name) : std::string_view();
+  }
   io::Nanos deadline() const override { return deadline_; }
 
   void send_message(std::span<const Bytes> parts) override {
@@ -411,21 +413,16 @@ class GatewayCall final : public net::ServerCall {
 
 bool is_gateway_path(std::string_view path) { return path.starts_with("/v3/") || path.starts_with("/v3beta/"); }
 
-namespace {
-
-void serve(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
-           net::HttpReplyPtr reply, LineReply* lines) {
+void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
+                  net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines) {
   auto refuse = [&](const Status& status) {
     net::HttpResponse response = net::HttpResponse::json(http_status(status.code()), error_json(status, options));
     reply->send(std::move(response));
   };
-  std::string path = request.path;
-  if (path.starts_with("/v3beta/")) path.erase(3, 4);
-  auto it = methods().find(path);
-  if (it == methods().end()) return refuse({Code::kNotFound, "Not Found"});
+  if (name.empty()) return refuse({Code::kNotFound, "Not Found"});
   if (request.method != "POST") return refuse({Code::kUnimplemented, "Method Not Allowed"});
   const MethodDescriptor* method =
-      google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(std::string(it->second));
+      google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(std::string(name));
   CHECK(method, "gateway path has no matching gRPC method");
   net::Router::Route* route =
       router.find("/" + std::string(method->service()->full_name()) + "/" + std::string(method->name()));
@@ -434,6 +431,17 @@ void serve(const io::World& world, net::Router& router, const GatewayOptions& op
                                              std::string(method->service()->full_name())});
   auto* call = new GatewayCall(world, *method, router, *route, options, std::move(request), std::move(reply), lines);
   call->run();
+}
+
+namespace {
+
+void serve(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
+           net::HttpReplyPtr reply, LineReply* lines) {
+  std::string path = request.path;
+  if (path.starts_with("/v3beta/")) path.erase(3, 4);
+  auto it = methods().find(path);
+  serve_method(world, router, options, it == methods().end() ? "" : it->second, std::move(request), std::move(reply),
+               lines);
 }
 
 }  // namespace

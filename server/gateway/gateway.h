@@ -25,6 +25,7 @@ struct GatewayOptions {
   size_t input_bytes_max = SIZE_MAX;    // of JSON that is not complete yet, over the messages of a WebSocket
   // One for all calls of a member. Null: each watcher prints its events itself.
   std::shared_ptr<WatchLines> watch_lines = nullptr;
+  bool certificate_is_user = false;  // etcd's gateway ignores the common name of a client certificate.
 };
 
 class LineReply;
@@ -35,5 +36,8 @@ void serve_gateway(const io::World& world, net::Router& router, const GatewayOpt
 // The same with a body that comes in the messages of a WebSocket (gateway_socket.h).
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    std::unique_ptr<LineReply> reply);
+// Calls the method "package.Service.Method", whatever the request's path is. An empty name is not found.
+void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
+                  net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines = nullptr);
 
 }  // namespace fairlead::gateway

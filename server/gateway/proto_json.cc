@@ -591,8 +591,11 @@ void append_value(std::string& out, const Message& m, const FieldDescriptor* f, 
     }
     case FieldDescriptor::CPPTYPE_MESSAGE:
       return append_message(out, one ? r.GetMessage(m, f) : r.GetRepeatedMessage(m, f, index));
+    case FieldDescriptor::CPPTYPE_DOUBLE:  // only finite rates and durations
+      out += std::to_string(one ? r.GetDouble(m, f) : r.GetRepeatedDouble(m, f, index));
+      return;
     default:
-      out += "null";  // the protocol has no floating-point fields
+      out += "null";  // the protocol has no float fields
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "server/api_v2/api.h"
+#include "server/console/console.h"
 #include "server/discovery_service/service.h"
 #include "server/identity/passwords.h"
 #include "server/net/stream_relay.h"
@@ -56,8 +57,14 @@ Status Member::open_api() {
   api_ = std::make_unique<api::Api>(world_, *node_, settings_.api);
   if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
   api_->set_features(settings_.features);
-  if (discovery_service_)
-    api_->set_more_metrics(std::bind_front(&discovery_service::Service::add_metrics, discovery_service_.get()));
+  if (settings_.console != ConsoleMode::kNone && !is_dedicated()) {
+    console_ = std::make_unique<console::Console>(world_, *node_, *api_);
+    console_->add_routes(client_router_, settings_.console == ConsoleMode::kServicesAndPages);
+  }
+  api_->set_more_metrics([this](telemetry::Page& page) {
+    if (discovery_service_) discovery_service_->add_metrics(page);
+    if (console_) console_->add_metrics(page);
+  });
   add_client_routes();
   api_->add_metrics_routes(metrics_router_);
   api_->add_peer_routes(peer_router_);

@@ -30,6 +30,9 @@
 namespace fairlead::api_v2 {
 class Api;
 }
+namespace fairlead::console {
+class Console;
+}
 namespace fairlead::discovery_service {
 class Service;
 }
@@ -42,11 +45,14 @@ constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the 
 // A dedicated discovery service (`fairlead discovery`) serves the etcd API only on this socket in its data directory.
 constexpr std::string_view kAdminSocketName = "admin.sock";
 
+enum class ConsoleMode : uint8_t { kNone, kServices, kServicesAndPages };
+
 struct Settings {
   node::Config node;
   node::AutoCompaction auto_compaction;
   api::ApiOptions api;
   api_v2::Options api_v2;
+  ConsoleMode console = ConsoleMode::kNone;
   std::optional<discovery_service::Options> discovery_service;
   std::vector<api::Api::Feature> features;  // the feature gates, as reported in /metrics
   net::ServerOptions client_server;         // Peer connections use the first of its I/O threads.
@@ -113,6 +119,7 @@ class Member {
   std::unique_ptr<api_v2::Api> api_v2_;
   std::unique_ptr<discovery_service::Service> discovery_service_;
   std::unique_ptr<api::Api> api_;
+  std::unique_ptr<console::Console> console_;
   net::Router admin_router_, client_router_, client_http_router_, metrics_router_, peer_router_;
   std::unique_ptr<net::Server> client_server_, peer_server_;
   std::unique_ptr<ConnectionBudget> connection_budget_;

@@ -1,7 +1,7 @@
 fairlead_library(fairlead_mvcc
   SOURCES record.cc command.cc check.cc errors.cc proto_decode.cc cold.cc side.cc slots.cc tree.cc chunks.cc apply.cc read.cc upkeep.cc
     compaction_walk.cc load.cc keyspace.cc hash_rule.cc deadlines.cc lease.cc watch.cc watch_catch_up.cc
-    history_limits.cc checkpoint.cc request_cost.cc key_store.cc lookup_cache.cc index_estimate.cc copier.cc
+    history_limits.cc checkpoint.cc request_cost.cc key_store.cc lookup_cache.cc index_estimate.cc index_reader.cc copier.cc
   SOURCES proto_encode.cc
   DEPS fairlead_base)
 fairlead_test(mvcc_record_test SOURCES record_test.cc DEPS fairlead_mvcc)

@@ -128,6 +128,7 @@ class KeyspaceImpl {
   friend class Keyspace;
   friend class BulkLoader;
   friend class Copier;
+  friend class IndexReader;
   friend class RangeCursor;
   friend class CompareScan;
   friend class ResponseEstimate;

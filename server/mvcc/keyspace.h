@@ -206,6 +206,7 @@ class Keyspace {
  private:
   friend class BulkLoader;
   friend class Copier;
+  friend class IndexReader;
   friend class RangeCursor;
   friend class CompareScan;
   friend class ResponseEstimate;

@@ -113,6 +113,7 @@ class Node {
   Hasher& hasher() { return hasher_; }
   RoleChanges& roles() { return roles_; }
   ChangeFeed& changes() { return changes_; }
+  PeerCalls& peer_calls() { return peer_calls_; }
 
   // For metrics, pages and the simulator.
   const Proposals& proposals() const { return proposals_; }

@@ -55,6 +55,15 @@ Status Auth::check_write(const Identity& who, std::string_view key, std::string_
   return check_range(who, key, range_end, true);
 }
 
+Result<const KeyRanges*> Auth::readable_keys(std::string_view name) const {
+  const KeyRanges* const all = nullptr;
+  if (!enabled_) return all;
+  const User* found = user(name);
+  if (!found) return mvcc::err_permission_denied();
+  const Rights& r = rights(*found);
+  return r.root ? all : &r.read;
+}
+
 // Who writes a key with a lease decides over its end, and with it over all keys of that lease.
 Status Auth::check_lease_write(const Identity& who, int64_t lease, const mvcc::Keyspace& keyspace) const {
   if (!enabled_ || check_admin(who).is_ok()) return {};

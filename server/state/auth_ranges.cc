@@ -42,4 +42,11 @@ bool KeyRanges::contains(std::string_view key, std::string_view range_end) const
   return range_end > holder.from && (holder.open || range_end <= holder.to);
 }
 
+const KeyRanges::Interval* KeyRanges::first_from(std::string_view key) const {
+  // No key is empty, so an interval that ends at "\0" has none.
+  const auto it = std::ranges::partition_point(
+      intervals_, [&](const Interval& interval) { return !interval.open && interval.to <= std::max(key, kOpenEnd); });
+  return it == intervals_.end() ? nullptr : &*it;
+}
+
 }  // namespace fairlead::state

@@ -83,6 +83,11 @@ Status State::check_read(const Caller& caller, std::string_view key, std::string
   return auth_.check_read(identity(caller), key, range_end);
 }
 
+Result<const KeyRanges*> State::readable_keys(const Caller& caller) const {
+  RETURN_IF_ERROR(check_fresh(caller));
+  return auth_.readable_keys(caller.user);
+}
+
 Status State::check_txn(const Caller& caller, const mvcc::TxnRequest& request) const {
   if (!auth_.enabled() || caller.kind == Caller::Kind::kCluster) return {};
   RETURN_IF_ERROR(check_fresh(caller));

@@ -122,6 +122,7 @@ class State {
   Status check_read(const Caller& caller, std::string_view key, std::string_view range_end) const;
   Status check_txn(const Caller& caller, const mvcc::TxnRequest& request) const;
   Status check_admin(const Caller& caller) const;
+  Result<const KeyRanges*> readable_keys(const Caller& caller) const;  // see Auth::readable_keys()
   Identity identity(const Caller& caller) const;
 
  private:

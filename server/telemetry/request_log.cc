@@ -14,7 +14,8 @@ namespace {
 
 // Calls that wait on purpose would push everything else out.
 bool waits_on_purpose(const net::Router::Route& route) {
-  return route.path == "/v3lockpb.Lock/Lock" || route.path == "/v3electionpb.Election/Campaign";
+  return route.path == "/v3lockpb.Lock/Lock" || route.path == "/v3electionpb.Election/Campaign" ||
+         route.service == "fairleadpb.Browse" || route.service == "fairleadpb.Diagnostics";
 }
 
 bool faster(const SlowRequest& a, const SlowRequest& b) { return a.took > b.took; }
@@ -69,6 +70,10 @@ void RequestLog::on_end(net::ServerCall& call, const net::Router::Route& route, 
   io::Nanos now = clock();
   io::Nanos took = now - note.began;
   bool unary = route.kind == net::MethodKind::kUnary;
+  if (unary && route.service.starts_with("etcdserverpb.")) {
+    latency_.observe(static_cast<double>(took) * 1e-9);
+    if (clients_.should_sample(now)) clients_.add(call.peer_address());
+  }
   bool keeps = now >= floor_until_ || took > floor_;
   bool slow = unary && (took > warn_after_ || warn_after_ == 0);  // 0: all, also those of one turn
   bool tell = unary && world_.log->enabled(io::LogLevel::kDebug);

@@ -15,9 +15,11 @@
 #include <string_view>
 #include <vector>
 
+#include "base/histogram.h"
 #include "server/io/io.h"
 #include "server/net/router.h"
 #include "server/node/stages.h"
+#include "server/telemetry/client_rates.h"
 
 namespace fairlead::node {
 class Node;
@@ -63,6 +65,9 @@ class RequestLog final : public net::CallObserver {
   // The slowest first.
   std::vector<SlowRequest> slowest();
   uint64_t slow_total() const { return slow_total_; }  // lines "request stats" at warn
+  // These cover the unary calls of etcd's services.
+  const Histogram<16>& latency() const { return latency_; }
+  ClientRates& clients() { return clients_; }
 
  private:
   struct Window {
@@ -86,6 +91,8 @@ class RequestLog final : public net::CallObserver {
   io::Nanos turn_ = 0, clock_ = 0;
   size_t ends_in_turn_ = 0;
   uint64_t slow_total_ = 0;
+  Histogram<16> latency_{.first_bound = 0.000125};
+  ClientRates clients_{*world_.loop};
 };
 
 // For people, and for programs.

@@ -11,6 +11,8 @@ bootstrap_debian() {
   local folder
   folder=$(mktemp -d "$cache_dir/debootstrap-XXXXXX") && debootstrap --variant=minbase "$1" "$folder" || return
   rm "$folder"/var/cache/apt/archives/*.deb
+  # npm may need this machine's additional CAs to reach a proxy or a mirror.
+  [ ! -d /usr/local/share/ca-certificates ] || cp -rL /usr/local/share/ca-certificates "$folder/usr/local/share/"
   # This machine's apt settings may include a proxy or a mirror.
   if grep -qx "VERSION_CODENAME=$1" /etc/os-release; then
     rm "$folder/etc/apt/sources.list" && cp -r /etc/apt/. "$folder/etc/apt/"

@@ -11,6 +11,7 @@ dependencies:
   - ninja=1.13.2
   - ccache=4.14
   - mold=2.40.4
+  - nodejs=22.22.3
   - pkg-config=0.29.2
   - python=3.12.15
   - pytest=9.1.1

@@ -14,7 +14,7 @@ if [ "$host_arch" = amd64 ]; then cross_arch=arm64 cross_cpu=aarch64; else cross
 declare -gA requirement_groups=(
   # environment.yml lists the same for conda-forge.
   [build]="@libraries g++ cmake make ninja-build ccache mold pkg-config protobuf-compiler protobuf-compiler-grpc python3 python3-pytest
-    python3-pytest-xdist ca-certificates curl openssl tzdata"
+    python3-pytest-xdist ca-certificates curl openssl tzdata +node"
   [libraries]="libnghttp2-dev $boost_package libcpp-httplib-dev libabsl-dev libprotobuf-dev libgrpc++-dev
     nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev libssl-dev
     libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libpugixml-dev libgtest-dev libbenchmark-dev"
@@ -24,6 +24,7 @@ declare -gA requirement_groups=(
   [package]="@build dpkg-dev binutils"
   [package_test]="+root @package @kubernetes apache2-utils debootstrap dnsmasq-base etcd-client man-db podman skopeo"
   [e2e]="@build +go iproute2 jq procps netbase python3-yaml"
+  [browser]="@build chromium chromium-driver python3-selenium"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
   [kubernetes]="@e2e containerd runc containernetworking-plugins iptables nftables prometheus"
   [interop]="@e2e dnsmasq-base etcd-client faketime fish zsh zstd python3-grpcio python3-hpack python3-protobuf"
@@ -36,6 +37,7 @@ declare -gA requirement_groups=(
 # requirements_of VERB [ARGUMENT...]. An unknown command has none, so its error appears before anything is installed.
 requirements_of() {
   case "$* " in
+    'bench console '*) echo @browser ;;
     'bench '*'-h '* | 'bench '*'--help '*) echo python3 ;;
     'bench backup '*) echo @build zstd ;;
     'bench zookeeper '*) echo @build zookeeper ;;
@@ -63,6 +65,7 @@ requirements_of() {
     'package push '?*) echo skopeo && { command -v helm >/dev/null || echo +go; } ;;
     'package test ') echo @package_test @cross ;;
     'package test --arch'?"$host_arch ") echo @package_test ;;
+    'screenshots '*) echo @browser fonts-inter ;;
     'setup ') echo @linters @package @kubernetes @interop buildah debootstrap ;;
     'test '*) test_requirements "${@:2}" ;;
     'tidy '*) echo +history @linters ;;
@@ -72,7 +75,7 @@ requirements_of() {
 test_requirements() {
   case ${1:-} in
     '' | --seconds* | unit | sim | backup | cluster | local | long-running | dev) echo @build ;;
-    all | external) echo +root +history @interop @docs @examples @v2_clients prometheus ;;
+    all | external) echo +root +history @interop @docs @browser @examples @v2_clients prometheus ;;
     --sanitize*) echo @sanitizers ;;
     charts) if [ "$*" = 'charts --live' ]; then echo +root @kubernetes; else echo @e2e prometheus; fi ;;
     clients) client_requirements "${@:2}" ;;
@@ -83,6 +86,7 @@ test_requirements() {
       esac
       ;;
     conformance | v2) echo @e2e ;;
+    console) echo @browser ;;
     cross) echo @cross @package ;;
     ctl | interop) echo @interop ;;
     discovery) echo @build dnsmasq-base iproute2 ;;

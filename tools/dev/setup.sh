@@ -22,7 +22,7 @@ prepare() {
         ;;
       +conda) has_conda || fail "./dev $* needs micromamba or conda, for programs from conda-forge" "put one into PATH" ;;
       +go) command -v go >/dev/null || packages+=(golang-go ca-certificates) ;;
-      +node) command -v npm >/dev/null || packages+=(nodejs npm) ;;
+      +node) toolchain_provides +node || command -v npm >/dev/null || packages+=(nodejs npm) ;;
       +java)
         command -v javac >/dev/null || packages+=(default-jdk-headless)
         command -v mvn >/dev/null || packages+=(maven)
@@ -38,7 +38,7 @@ prepare() {
       python3) setup_toolchain ;;
       +history) need_commit "$released_commit" ;;
       +go) setup_go ;;
-      +node) need_version node 18.0 ;;
+      +node) toolchain_provides +node || need_version node 18.0 ;;
       +java) need_version javac 17.0 && need_version mvn 3.6 ;;
       +rust) need_version cargo 1.85 ;;
     esac

@@ -66,6 +66,16 @@ check_new_files() {
   done
 }
 
+# Runs Biome and the TypeScript compiler on a copy, which keeps node_modules out of the source tree.
+check_console() {
+  local copy code=0
+  copy=$(mktemp -d)
+  tar -C "$root/server/console/web" --exclude=node_modules -c . | tar -C "$copy" -x
+  quietly "web console" "$log_dir/console-lint.log" env -C "$copy" sh -c 'npm ci --include=dev && npm run check' || code=$?
+  rm -rf "$copy"
+  case_result $code "Biome and TypeScript"
+}
+
 # Formatting differences are only a warning.
 warn_format() {
   local file count=0
@@ -87,6 +97,7 @@ verb_tidy() {
   check_purity "raft, mvcc" server/raft server/mvcc base
   check_purity plan operator/plan base
   check_scripts
+  check_console
   check_new_files
   pytest_job tidy-tests tools/tidy
   run_jobs 1

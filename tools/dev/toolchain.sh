@@ -18,13 +18,14 @@ conda_packages() {
   conda_bin=$dir/bin
 }
 
+has_build_packages() { [ "$(missing_packages "${build_packages[@]}")" = +node ] && command -v npm >/dev/null; }
 choose_toolchain() {
   mapfile -t build_packages < <(expand_requirements @build)
   case ${FAIRLEAD_TOOLCHAIN:-} in
     apt) has_apt || fail "FAIRLEAD_TOOLCHAIN=apt needs Debian or Ubuntu" "use conda or system" ;;
     conda | system) ;;
     '')
-      if has_apt && { [ "$(id -u)" = 0 ] || ! has_conda || [ -z "$(missing_packages "${build_packages[@]}")" ]; }; then
+      if has_apt && { [ "$(id -u)" = 0 ] || ! has_conda || has_build_packages; }; then
         FAIRLEAD_TOOLCHAIN=apt
       elif has_conda; then
         FAIRLEAD_TOOLCHAIN=conda
@@ -46,7 +47,7 @@ setup_toolchain() {
     apt) return ;;
     conda) use_conda_environment ;;
   esac
-  for program in c++ cmake ninja python3; do
+  for program in c++ cmake ninja python3 npm; do
     command -v $program >/dev/null || fail "program '$program' was not found" \
       "put micromamba or conda into PATH, or install the dependencies that docs/platforms.md lists"
   done
@@ -61,6 +62,9 @@ use_conda_environment() {
   [ -e "$prefix/complete" ] || locked "$prefix" create_conda_environment "$prefix"
   export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix CXX=$prefix/bin/c++
   [ -d /usr/share/zoneinfo ] || export TZDIR=$prefix/share/zoneinfo
+  # This Node.js does not trust the system's CAs, which a proxy or mirror may need.
+  local bundle=/etc/ssl/certs/ca-certificates.crt
+  [ ! -r $bundle ] || export NODE_EXTRA_CA_CERTS=${NODE_EXTRA_CA_CERTS:-$bundle}
 }
 # An environment contains its own path, so it is created in place and marked when complete.
 create_conda_environment() {

@@ -19,11 +19,11 @@ STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
 DISCOVERY_SERVICE = "server/discovery_service"
-DIAGNOSIS = "server/diagnosis"
+DIAGNOSIS, CONSOLE = "server/diagnosis", "server/console"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
 SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, API_V2,
-          DISCOVERY_SERVICE, SERVER_MEMBER]
+          DISCOVERY_SERVICE, CONSOLE, SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 CONTROLLER, APISERVER = "operator/controller", "operator/apiserver"
@@ -63,7 +63,8 @@ LAYERS = {
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API_V2: [NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC],
     DISCOVERY_SERVICE: [API, API_V2, TELEMETRY, NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC, "proto"],
-    SERVER_MEMBER: [DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
+    CONSOLE: [API, DIAGNOSIS, GATEWAY, TELEMETRY, NODE, NET, IO, STATE, MVCC, "proto"],
+    SERVER_MEMBER: [CONSOLE, DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
     DISCOVERY: [NET, TLS, IO, REAL, DNS, "proto"],
     PROXY_COMMON: [NET, TLS, IO, "proto"],
     LEASING: [PROXY_COMMON, NET, IO, "proto"],
@@ -89,7 +90,7 @@ LAYERS = {
     APISERVER: [KUBE],
     "operator/sim": [CONTROLLER, APISERVER, PLAN, CRD, KUBE, MEMBER, PKI, RAFT, STATE],
     LOCAL: [APISERVER, KUBE, HTTP, OS],
-    "operator/kubectl": [KUBE, CRD],
+    "operator/kubectl": [KUBE, CRD, HTTP],
     "fuzz": [],
     BACKUP: [HTTP, OS],
     ARCHIVE: [BACKUP, REPLICATOR, STATE, MVCC, "proto"],

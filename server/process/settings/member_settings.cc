@@ -195,6 +195,9 @@ Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls) {
 
 void complete_settings(const Options& options, server_member::Settings& settings) {
   settings.api = api_options(options);
+  settings.console = options.fairlead_console && options.enable_grpc_gateway
+                         ? server_member::ConsoleMode::kServicesAndPages
+                         : server_member::ConsoleMode::kServices;
   if (options.given.contains("enable-v2")) settings.api_v2.enabled = options.enable_v2;
   for (const Gate& gate : all_gates())
     settings.features.push_back({gate.name, gate.stage, gate_enabled(options.feature_gates, gate.name)});

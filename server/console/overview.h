@@ -1,0 +1,14 @@
+// Builds the overview page's data from a survey, with the checks of `fairleadctl doctor`.
+#pragma once
+
+#include "proto/console.pb.h"
+#include "server/diagnosis/survey.h"
+
+namespace fairlead::console {
+
+fairleadpb::OverviewResponse make_overview(const diagnosis::Survey& survey, const diagnosis::Survey& earlier,
+                                           int64_t unix_seconds);
+// Removes the figures that depend on keys that a restricted user may not read.
+void remove_sizes(fairleadpb::OverviewResponse& overview);
+
+}  // namespace fairlead::console

@@ -1,0 +1,76 @@
+// The queries of the Browse service. Each step() does a bounded amount of work, and returns true when `response` is
+// complete. Their memory does not grow with the number of keys.
+#pragma once
+
+#include <map>
+
+#include "proto/console.pb.h"
+#include "server/console/key_view.h"
+
+namespace fairlead::console {
+
+constexpr size_t kNameBytesMax = 1024;  // Longer names are cut in usage and lease reports.
+
+class ListScan {
+ public:
+  static constexpr int kEntriesMax = 100;
+  static constexpr size_t kPageBytes = 256 << 10;
+
+  explicit ListScan(const fairleadpb::ListRequest& request);
+  bool step(const KeyView& view);
+
+  fairleadpb::ListResponse response;
+
+ private:
+  bool matches(const mvcc::IndexedKey& key);
+
+  Cursor cursor_;
+  size_t prefix_size_;
+  std::string search_;
+  int64_t lease_;
+  std::string lowered_;
+  size_t bytes_ = 0;
+};
+
+class UsageScan {
+ public:
+  static constexpr size_t kGroupsDefault = 50, kGroupsMax = 1000;
+
+  UsageScan(const fairleadpb::UsageRequest& request, int64_t writes_after);
+  bool step(const KeyView& view);
+
+  fairleadpb::UsageResponse response;
+
+ private:
+  void close_group();
+
+  Cursor cursor_;
+  size_t prefix_size_, limit_;
+  fairleadpb::UsageRequest::Order order_;
+  fairleadpb::KeyGroup group_;
+  std::multimap<uint64_t, fairleadpb::KeyGroup, std::greater<>> largest_;
+};
+
+// The caller fills in the TTLs.
+class LeaseScan {
+ public:
+  static constexpr size_t kLeasesMax = 25, kLocksMax = 50;
+  static constexpr int kKeysMax = 3, kCandidatesMax = 10;
+
+  explicit LeaseScan(const fairleadpb::LeasesRequest& request);
+  bool step(const KeyView& view);
+
+  fairleadpb::LeasesResponse response;
+
+ private:
+  fairleadpb::LeasesResponse::Lease* add_lease(int64_t id);  // returns null if it is not on this page
+  void add_candidate(const KeyView& view, const mvcc::IndexedKey& key);
+
+  Cursor cursor_;
+  size_t prefix_size_;
+  int64_t from_;
+  std::map<int64_t, fairleadpb::LeasesResponse::Lease> leases_;  // includes the first of the next page
+  std::map<std::string, fairleadpb::LeasesResponse::Lock> locks_;
+};
+
+}  // namespace fairlead::console

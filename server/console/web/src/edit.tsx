@@ -1,0 +1,133 @@
+// Creates, edits, reverts and deletes a key. A write succeeds only if the key is still as the user saw it.
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { type ApiError, call, type KeyValue, refresh } from "./api";
+import { Dialog } from "./components";
+import { type Bytes, escapeBytes, fromBase64, keyText, toBytes, unescapeBytes } from "./format";
+import { currentRoute, keyLink, link } from "./route";
+import { Diff, editableText, formatsOf } from "./values";
+
+export interface Change {
+  action: "Create" | "Edit" | "Revert" | "Delete";
+  key: Bytes;
+  base?: KeyValue;
+  value?: Bytes;
+}
+
+export async function readKey(key: Bytes, revision = 0): Promise<KeyValue | undefined> {
+  return (await call<{ kvs?: KeyValue[] }>("etcdserverpb.KV/Range", { key: btoa(key), revision, serializable: true })).kvs?.[0];
+}
+
+/** Deletes the key if `value` is undefined. A put keeps the key's lease. */
+async function compareAndSwap(name: Bytes, base?: KeyValue, value?: Bytes): Promise<boolean> {
+  const key = btoa(name);
+  const { succeeded = false } = await call<{ succeeded?: boolean }>("etcdserverpb.KV/Txn", {
+    compare: [{ key, target: "MOD", mod_revision: base?.mod_revision ?? 0 }],
+    success: [value === undefined ? { request_delete_range: { key } } : { request_put: { key, value: btoa(value), ignore_lease: !!base } }],
+  });
+  return succeeded;
+}
+
+function failureText({ kind, message }: ApiError): string {
+  if (kind === "disconnected" || kind === "unavailable") return `The result is unknown: ${message}. It is safe to try again.`;
+  return `Nothing was changed: ${kind === "login" ? "the session had expired. Try again" : message}.`;
+}
+
+export function ChangeDialog({ change, onClose }: { change: Change; onClose: () => void }): VNode {
+  const { action, value: original = "" } = change;
+  const hasEditor = action === "Create" || action === "Edit";
+  const [plain] = useState(() => editableText(original));
+  const [text, setText] = useState(() => plain ?? escapeBytes(original, "\n"));
+  const [name, setName] = useState(escapeBytes(change.key));
+  const [base, setBase] = useState(change.base);
+  const [editing, setEditing] = useState(hasEditor);
+  const [busy, setBusy] = useState(false);
+  const [problem, setProblem] = useState("");
+  const key = unescapeBytes(name);
+  const value = (): Bytes => (plain === undefined ? unescapeBytes(text) : toBytes(text));
+
+  const write = async (): Promise<void> => {
+    if (await compareAndSwap(key, base, action === "Delete" ? undefined : value())) {
+      location.hash = action === "Create" ? keyLink(key) : link("keys", { ...currentRoute().params, rev: "", diff: "", before: "" });
+      return onClose();
+    }
+    if (action === "Create") return setProblem("This key already exists. Choose another name, or edit that key.");
+    const now = await readKey(key);
+    setBase(now);
+    setProblem(`The key was ${now ? "changed" : "deleted"} in the meantime, so nothing was written. Review it before you confirm again.`);
+  };
+  const submit = async (event: Event): Promise<void> => {
+    event.preventDefault();
+    setProblem("");
+    if (editing) return setEditing(false);
+    setBusy(true);
+    await write().catch((error: ApiError) => setProblem(failureText(error)));
+    setBusy(false);
+    refresh();
+  };
+  const dismiss = (): void => {
+    if (value() === original) onClose();
+    else setProblem("You have unsaved changes. Select Cancel to discard them.");
+  };
+  const review = (): VNode => {
+    if (action === "Delete") return <p>You can revert the deletion until the history is compacted.</p>;
+    const [before, after] = [fromBase64(base?.value), value()];
+    const [was, format = "Text"] = [formatsOf(before)[0], formatsOf(after)[0]];
+    return (
+      <>
+        {(was === "JSON" || was === "Kubernetes") && was !== format && <p class="notice warn">The new value is not valid {was} data.</p>}
+        <Diff before={before} after={after} format={was === format ? format : "Text"} />
+        {!base && action !== "Create" && <small>The key will be created without a lease.</small>}
+      </>
+    );
+  };
+  return (
+    <Dialog title={`${action} key`} onCancel={dismiss}>
+      <form onSubmit={submit}>
+        {editing && action === "Create" ? (
+          <label>
+            Key
+            <input class="key" name="key" required value={name} onInput={(event) => setName(event.currentTarget.value)} />
+          </label>
+        ) : (
+          <p class="key">{keyText(key)}</p>
+        )}
+        {key.startsWith("/registry/") && (
+          <p class="notice warn">This bypasses the validation and admission checks of Kubernetes. Prefer kubectl.</p>
+        )}
+        {editing ? (
+          <label>
+            {plain === undefined ? "Value, with \\xNN for bytes that are not text" : "Value"}
+            <textarea rows={14} spellcheck={false} value={text} onInput={(event) => setText(event.currentTarget.value)} />
+          </label>
+        ) : (
+          review()
+        )}
+        {problem && (
+          <p class="notice fail" role="alert">
+            {problem}
+          </p>
+        )}
+        <footer class="row">
+          <button type="button" onClick={onClose}>
+            Cancel
+          </button>
+          {hasEditor && !editing && (
+            <button type="button" onClick={() => setEditing(true)}>
+              Back
+            </button>
+          )}
+          {/* The second click of a double click must not confirm what the user has not seen. */}
+          <button
+            type="submit"
+            class={action === "Delete" ? "primary fail" : "primary"}
+            disabled={busy}
+            onClick={(event) => event.detail > 1 && event.preventDefault()}
+          >
+            {editing ? "Review" : `Confirm ${action.toLowerCase()}`}
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  );
+}

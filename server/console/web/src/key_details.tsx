@@ -1,0 +1,154 @@
+// The value and the history of one key.
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { call, type KeyValue, useQuery } from "./api";
+import { badge, Card, code, Empty, Loaded, Pager, Table, Tabs } from "./components";
+import { type Change, ChangeDialog, readKey } from "./edit";
+import { type Bytes, count, fromBase64, keyText, leaseId, num, size } from "./format";
+import { isSecret } from "./kubernetes";
+import { link, type Params } from "./route";
+import { Diff, formatsOf, Value } from "./values";
+
+interface History {
+  versions?: { revision: string; deleted?: boolean }[];
+  more?: boolean;
+  compact_revision?: string;
+  writable?: boolean;
+}
+interface Details {
+  history: History;
+  newest?: string;
+  current?: KeyValue;
+  shown?: KeyValue;
+  compared?: KeyValue;
+}
+
+// Values are loaded again only if the key has changed.
+async function loadDetails(name: Bytes, params: Params, previous?: Details): Promise<Details> {
+  const historyBefore = (before?: Bytes | number): Promise<History> => call("fairleadpb.Browse/History", { key: btoa(name), before });
+  const latest = await historyBefore();
+  const history = params.before ? await historyBefore(params.before) : latest;
+  const newest = latest.versions?.[0]?.revision;
+  if (previous && previous.newest === newest) return { ...previous, history };
+  const readAt = async (revision: number): Promise<KeyValue | undefined> => {
+    if (!Number.isSafeInteger(revision) || revision < 1) throw new Error("the URL has an invalid revision");
+    const compacted = num(latest.compact_revision);
+    const found = await readKey(name, Math.max(revision, compacted));
+    if (revision < compacted && (!found || num(found.mod_revision) > revision)) throw new Error(`revision ${revision} has been compacted`);
+    return found;
+  };
+  const current = await readKey(name);
+  const shown = params.rev ? await readAt(num(params.rev)) : current;
+  return { history, newest, current, shown, compared: params.diff ? await readAt(num(params.diff)) : undefined };
+}
+
+function HistoryCard({ details: { history, newest }, params }: { details: Details; params: Params }): VNode {
+  const { versions = [] } = history;
+  const selected = params.rev ?? newest;
+  const to = (text: string, rev?: string, diff?: string): VNode => <a href={link("keys", { ...params, rev, diff })}>{text}</a>;
+  return (
+    <Card title="History" actions={num(history.compact_revision) > 0 && <small>Compacted at revision {history.compact_revision}</small>}>
+      <Table
+        columns={["Revision", "Event", "Compare with"]}
+        empty={<Empty title="No history" />}
+        rows={versions.map(({ revision, deleted }, i) => [
+          <span key="revision" class="row">
+            {to(revision, revision === newest ? undefined : revision)}
+            {revision === selected && badge("shown", "accent")}
+          </span>,
+          deleted ? badge("delete", "fail") : "put",
+          <span key="compare" class="row">
+            {versions[i + 1] && to("previous", revision, versions[i + 1]?.revision)}
+            {revision !== selected && to("the shown revision", params.rev, revision)}
+          </span>,
+        ])}
+      />
+      <Pager
+        from={params.before}
+        next={history.more ? versions.at(-1)?.revision : undefined}
+        href={(before) => link("keys", { ...params, before })}
+      />
+    </Card>
+  );
+}
+
+function Contents({ details: { shown, compared }, params }: { details: Details; params: Params }): VNode {
+  if (!shown && !compared)
+    return (
+      <Empty title={params.rev ? "The key did not exist at this revision" : "This key does not exist"}>
+        If it was deleted, select an earlier revision below to revert to it.
+      </Empty>
+    );
+  const value = fromBase64(shown?.value);
+  const formats = formatsOf(value || fromBase64(compared?.value));
+  const format = formats.find((name) => name === params.format) ?? formats[0] ?? "Text";
+  return (
+    <>
+      <div class="toolbar">
+        <Tabs names={formats} current={format} href={(name) => link("keys", { ...params, format: name })} />
+        {shown && (
+          <small>
+            {size(value.length)} · version {count(shown.version)} · revision {shown.mod_revision} · created at {shown.create_revision}
+            {shown.lease && (
+              <>
+                {" "}
+                · lease <a href={link("leases", { from: shown.lease })}>{leaseId(shown.lease)}</a>
+              </>
+            )}
+          </small>
+        )}
+      </div>
+      {params.diff ? <Diff before={fromBase64(compared?.value)} after={value} format={format} /> : <Value value={value} format={format} />}
+    </>
+  );
+}
+
+export function KeyDetails({ name, params }: { name: Bytes; params: Params }): VNode {
+  const query = useQuery<Details>((previous) => loadDetails(name, params, previous), [params.rev, params.diff, params.before], 1);
+  const [revealed, setRevealed] = useState(false);
+  const [change, setChange] = useState<Change>();
+  const { history, current, shown, compared } = query.data ?? {};
+  const secret = [current, shown, compared].some((version) => version && isSecret(name, fromBase64(version.value)));
+  const masked = secret && !revealed;
+  const isCurrent = shown?.mod_revision === current?.mod_revision;
+  const button = (action: Change["action"]): VNode => (
+    <button type="button" onClick={() => setChange({ action, key: name, base: current, value: fromBase64(shown?.value) })}>
+      {action}
+    </button>
+  );
+  const actions = (
+    <>
+      {secret && (
+        <button type="button" onClick={() => setRevealed(!revealed)}>
+          {revealed ? "Hide" : "Reveal"}
+        </button>
+      )}
+      {history && !history.writable && badge("read-only")}
+      {history?.writable && shown && !masked && button(isCurrent ? "Edit" : "Revert")}
+      {history?.writable && shown && isCurrent && button("Delete")}
+    </>
+  );
+  return (
+    <>
+      <Card title={code(keyText(name))} actions={actions}>
+        {(params.rev || params.diff) && (
+          <p class="notice accent">
+            {params.diff ? `Changes from revision ${params.diff} to ${params.rev ?? "now"}` : `The key at revision ${params.rev}`}.{" "}
+            <a href={link("keys", { ...params, rev: "", diff: "" })}>Show the current value</a>
+          </p>
+        )}
+        <Loaded query={query}>
+          {(details) =>
+            masked ? (
+              <Empty title="This Kubernetes Secret is hidden">Select Reveal to show it.</Empty>
+            ) : (
+              <Contents details={details} params={params} />
+            )
+          }
+        </Loaded>
+      </Card>
+      {query.data && <HistoryCard details={query.data} params={params} />}
+      {change && <ChangeDialog change={change} onClose={() => setChange(undefined)} />}
+    </>
+  );
+}
