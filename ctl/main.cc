@@ -103,6 +103,8 @@ void add_both(Command& root) {
   add_status_verb(root);
   add_top_verb(root);
   add_doctor_verb(root);
+  root.child("user")->alias("u").alias("us");  // usage would make them ambiguous
+  add_usage_verb(root);
   v2::add_import_verb(root);
   root.child("role")->alias("r").alias("ro").alias("rol");  // beginnings that rollback would make ambiguous
   add_rollback_verb(root);

@@ -1,4 +1,4 @@
-// Registers the commands status, top and doctor.
+// Registers the commands status, top, doctor and usage.
 #pragma once
 
 #include "ctl/cli/command.h"
@@ -8,5 +8,6 @@ namespace fairlead::ctl {
 void add_status_verb(Command& root);
 void add_top_verb(Command& root);
 void add_doctor_verb(Command& root);
+void add_usage_verb(Command& root);
 
 }  // namespace fairlead::ctl

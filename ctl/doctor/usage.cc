@@ -1,0 +1,92 @@
+// The usage command: key counts, sizes and write rates by prefix.
+#include <cmath>
+#include <cstdio>
+
+#include "base/text.h"
+#include "base/units.h"
+#include "ctl/doctor/screen.h"
+#include "ctl/doctor/verbs.h"
+#include "proto/console.grpc.pb.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using fairleadpb::KeyGroup;
+using fairleadpb::UsageRequest;
+using fairleadpb::UsageResponse;
+
+UsageRequest usage_request(Context& c) {
+  if (c.args().size() > 1) fail(kExitBadArgs, "usage takes at most one prefix");
+  if (c.number("limit") < 1 || c.number("limit") > 1000) fail(kExitBadArgs, "--limit must be from 1 to 1000");
+  const std::map<std::string, UsageRequest::Order> orders = {
+      {"size", UsageRequest::BYTES}, {"keys", UsageRequest::KEYS}, {"writes", UsageRequest::WRITES}};
+  const auto order = orders.find(lower_case(c.text("sort-by")));
+  if (order == orders.end()) fail(kExitBadArgs, "--sort-by must be size, keys or writes");
+  UsageRequest request;
+  if (!c.args().empty()) request.set_prefix(c.args()[0]);
+  request.set_limit(static_cast<uint32_t>(c.number("limit")));
+  request.set_order(order->second);
+  return request;
+}
+
+nlohmann::ordered_json write_rate(const KeyGroup& group, const UsageResponse& response) {
+  if (response.seconds() == 0) return nullptr;
+  return std::round(100 * static_cast<double>(group.writes()) / response.seconds()) / 100;
+}
+
+void print_usage_json(const UsageResponse& response) {
+  const auto figures = [&](const KeyGroup& group) -> nlohmann::ordered_json {
+    return {{"keys", group.keys()},
+            {"bytes", group.bytes()},
+            {"revisions", group.revisions()},
+            {"writesPerSecond", write_rate(group, response)}};
+  };
+  nlohmann::ordered_json out = {{"total", figures(response.total())}, {"groups", nlohmann::ordered_json::array()}};
+  for (const KeyGroup& group : response.groups()) {
+    out["groups"].push_back({{"key", base64(group.key())}, {"prefix", group.folder()}});
+    out["groups"].back().update(figures(group));
+  }
+  puts(out.dump().c_str());
+}
+
+void print_usage_table(const UsageResponse& response, bool as_hex) {
+  std::vector<std::vector<std::string>> rows;
+  const auto add = [&](const KeyGroup& group, const std::string& name) {
+    rows.push_back({format_bytes(group.bytes()), std::to_string(group.keys()), std::to_string(group.revisions()),
+                    response.seconds() == 0 ? "-" : write_rate(group, response).dump(), name});
+  };
+  uint64_t listed = 0;
+  for (const KeyGroup& group : response.groups()) {
+    add(group, as_hex ? encode_hex(group.key()) : go_quote(group.key()));
+    listed += group.revisions();
+  }
+  add(response.total(), listed < response.total().revisions() ? "total, including rows beyond --limit" : "total");
+  fputs(columns({"SIZE", "KEYS", "REVISIONS", "WRITES/S", "PREFIX OR KEY"}, rows).c_str(), stdout);
+}
+
+void show_usage(Context& c) {
+  const Format format = screen_format(c);
+  const UsageRequest request = usage_request(c);
+  UsageResponse response;
+  const grpc::Status result =
+      make_client(c).call<fairleadpb::Browse>(&fairleadpb::Browse::Stub::Usage, request, &response, true);
+  if (result.error_code() == grpc::StatusCode::UNIMPLEMENTED)
+    fail(kExitError,
+         "the endpoint does not report usage; connect directly to a member that runs Fairlead 0.2 or later");
+  must(result);
+  format == Format::kJson ? print_usage_json(response) : print_usage_table(response, c.on("hex"));
+}
+
+}  // namespace
+
+void add_usage_verb(Command& root) {
+  root.add("usage [prefix]", "Shows the size, key count and write rate by prefix", show_usage)
+      .describe(
+          "Groups the keys below the prefix by their next '/', and lists the largest groups. Sizes are those of the "
+          "keys "
+          "and their current values. Only keys that you may read are counted.")
+      .flag(Kind::kInt, "limit", "20", "maximum number of rows")
+      .flag(Kind::kString, "sort-by", "size", "size, keys or writes");
+}
+
+}  // namespace fairlead::ctl
