@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 
 import pytest
-from harness import ROOT, TIMEOUT, CallError, Json, is_alive, programs, wait_for
+from harness import ROOT, TIMEOUT, CallError, Json, is_alive, programs, request, wait_for
 from local_mode import LocalMode, process_of
 
 USER = os.getuid() or 65534
@@ -31,7 +31,7 @@ def tree(module_work: pathlib.Path) -> Iterator[pathlib.Path]:
         shutil.copytree(ROOT / folder, tree / folder)
     shutil.copy(ROOT / "dev", tree)
     (tree / "build/bin").mkdir(parents=True)
-    for name in ("fairlead", "fairleadctl", "fairlead-operator", "fairlead-local"):
+    for name in ("fairlead", "fairleadctl", "fairlead-operator", "fairlead-local", "kubectl-fairlead"):
         shutil.copy(programs.BIN / name, tree / "build/bin")
     (tree / "build").chmod(0o555)
     yield tree
@@ -210,6 +210,9 @@ def test_the_demo(tree):
         run = dev(["./dev", "demo", "--local"])
         assert run.returncode == 0 and run.stdout.count("greeting is hello") == 3, run.stdout + run.stderr
         assert "served a put and a get" in run.stdout and "/orders/1 is paid again" in run.stdout, run.stdout
+        console = run.stdout.partition("Web console: ")[2].split()[0]
+        assert "<title>Fairlead" in request("GET", console).text
+        assert request("GET", console.rsplit("/", 3)[0] + "/ui/").status == 404
         process = int((work / ".cache/fairlead/local-demo/pid").read_text())
         assert is_alive(process)
     finally:

@@ -21,7 +21,7 @@ SCENARIOS = ("release", "pod", "process", "scale", "rolling", "storage", "placem
              "emptied", "volume", "gibibyte", "quorum", "recovery", "node", "lostnode", "budget", "operations", "kinds", "orphan",
              "restricted", "many", "operator", "worstday", "totalloss", "refusals", "migration", "plugin", "bigrestore", "podsettings",
              "subject", "adoption", "recreated", "protection", "helm", "badrollout", "typos", "causes", "longnames", "deletednode",
-             "hostile", "standby", "continuous", "roles")
+             "hostile", "standby", "continuous", "console", "roles")
 LOCAL = ("kubectl", "pod", "process", "scale", "rolling", "tls", "emptied", "volume", "gibibyte", "quorum", "recovery", "budget",
          "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration", "discovery")
 SHORT = ("kubectl", "kinds", "pod", "volume", "operations")

@@ -80,13 +80,15 @@ Status check_exit(int wait_status) {
 }
 
 // Waits for the process, not for the end of the pipe: a browser that it has started may keep that open.
-Result<std::string> collect(pid_t pid, int fd, std::chrono::milliseconds timeout) {
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
+Result<std::string> collect(pid_t pid, int fd, const Subprocess& process) {
+  const auto deadline = std::chrono::steady_clock::now() + process.timeout;
   pollfd pipe{fd, POLLIN, 0};
   std::string output;
   int wait_status = 0;
-  bool ended = false;
+  bool ended = false, stopped = false;
   while (output.size() <= kSubprocessOutputBytesMax && std::chrono::steady_clock::now() < deadline) {
+    stopped = process.on_poll && !process.on_poll(output);
+    if (stopped) break;
     ended = ended || ::waitpid(pid, &wait_status, WNOHANG) != 0;
     if (read_some(pipe, output) || !ended) continue;
     RETURN_IF_ERROR(check_exit(wait_status));
@@ -96,6 +98,7 @@ Result<std::string> collect(pid_t pid, int fd, std::chrono::milliseconds timeout
     ::kill(pid, SIGKILL);
     ::waitpid(pid, nullptr, 0);
   }
+  if (stopped) return Status(Code::kCancelled, "stopped");
   if (output.size() > kSubprocessOutputBytesMax) return Status(Code::kResourceExhausted, "printed more than 1 MiB");
   return Status(Code::kDeadlineExceeded, "timed out");
 }
@@ -108,7 +111,7 @@ Result<std::string> output_of(const Subprocess& process) {
   if (::pipe2(ends, O_CLOEXEC) != 0) return io_error("pipe", errno);
   const Result<pid_t> pid = spawn(process, ends[1]);
   ::close(ends[1]);
-  Result<std::string> output = pid.is_ok() ? collect(*pid, ends[0], process.timeout) : pid.status();
+  Result<std::string> output = pid.is_ok() ? collect(*pid, ends[0], process) : pid.status();
   ::close(ends[0]);
   return output;
 }

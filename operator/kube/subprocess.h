@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -17,6 +18,8 @@ struct Subprocess {
   std::map<std::string, std::string> env;  // added to the inherited environment
   bool inherit_stdin = false;
   std::chrono::milliseconds timeout = std::chrono::minutes(5);  // enough to log in with a browser
+  // If set, it is called every few milliseconds, and may consume the output so far. Returning false kills the program.
+  std::function<bool(std::string& output)> on_poll = {};
 };
 
 // Returns kNotFound if the program does not exist, and an error for a non-zero exit code. A program that exceeds the

@@ -157,11 +157,18 @@ void add_report_flags(CLI::App& app, ReportOptions& o) {
       ->capture_default_str();
 }
 
+void add_ui_flags(CLI::App& app, UiOptions& o) {
+  app.add_option("--port", o.port, "Local port to listen on (default: a free one)");
+  app.add_flag("--open", o.open, "Start a browser (default); --open=false only prints the URL");
+  add_text(app, "--tls-secret", o.tls_secret, "Secret with ca.crt, tls.crt and tls.key (default: CLUSTER-client)");
+}
+
 void add_verbs(CLI::App& app, Command& c) {
   add_verb(app, c, "status", status, "Show a cluster's health, members and backups");
   add_verb(app, c, "why", why, "Explain what is wrong and suggest the next command")
       .add_flag("--verbose", c.options.verbose, "Also list the next action, all abnormal conditions and warnings");
   add_verb(app, c, "members", members, "List the members");
+  add_ui_flags(add_verb(app, c, "ui", ui, "Open the web console through a port forward"), c.options.ui);
   add_backup_flags(add_verb(app, c, "backup", backup, "Take a backup"), c.options);
   add_restore_flags(add_verb(app, c, "restore", restore, "Replace the data with a backup"), c.options);
   add_move_leader_flags(add_verb(app, c, "move-leader", move_leader, "Transfer leadership to another member"),

@@ -38,6 +38,12 @@ struct ReportOptions {  // for the support bundle
   int tail_lines = 10'000;
 };
 
+struct UiOptions {
+  uint16_t port = 0;
+  bool open = true;
+  std::string tls_secret;
+};
+
 struct Options {
   ConnectionOptions connection;
   std::string cluster;
@@ -54,6 +60,7 @@ struct Options {
   StoreOptions store;
   RestoreOptions restore;
   ReportOptions report;
+  UiOptions ui;
 };
 
 }  // namespace fairlead::kubectl

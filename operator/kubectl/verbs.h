@@ -14,6 +14,7 @@ Verb backup, restore, move_leader, recover_quorum;  // tasks.cc
 Verb switchover, promote;                           // tasks.cc
 Verb hibernate;                                     // hibernate.cc: stops all members and keeps their volumes
 Verb report;                                        // report.cc: collects diagnostics in an archive
+Verb ui;                                            // ui.cc: opens the web console
 
 // Connects, finds the cluster and runs the command on it (target.cc).
 Result<Exit> run(Verb* verb, const Options& options);

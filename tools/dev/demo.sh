@@ -17,7 +17,6 @@ tell() {
 }
 
 own_kubernetes() {
-  build_programs kubectl-fairlead
   make_images
   go_programs helm
   kube_up
@@ -103,6 +102,13 @@ step_show() {
   kn get pods -o wide | cut -c 1-110 | sed 's/^/   /'
 }
 
+step_console() {
+  local command=(env "PATH=$(dirname "$(command -v "${kubectl[0]}")"):$PATH" "$bin_dir/kubectl-fairlead" ui "$cluster" -n "$namespace" --open=false)
+  if [ -n "$context" ]; then command+=(--context "$context"); else command+=(--kubeconfig "$admin_kubeconfig"); fi
+  in_background console "${command[@]}"
+  wait_for 60 "the web console" grep -q '^http' "$logs/console.log"
+}
+
 next_steps() {
   local prefix="kubectl --context $context -n $namespace"
   [ -n "$context" ] || prefix=kubectl
@@ -116,6 +122,7 @@ next_steps() {
   echo "   2. $prefix exec svc/$cluster-client -- etcdctl put color blue"
   echo "   3. $prefix delete pod $(leader_pod) && $prefix get flc demo -w"
   echo
+  echo "   Console:    $(grep -m 1 '^http' "$logs/console.log")"
   echo "   Prometheus: http://127.0.0.1:$prometheus_port/graph?g0.expr=etcd_mvcc_put_total&g0.tab=0"
   echo "   Clean up:   ./dev demo down${context:+ --context $context}"
   echo
@@ -128,6 +135,7 @@ run_demo() {
   local begin=$SECONDS
   on_interrupt=interrupted
   trap 'interrupted; exit 130' INT TERM
+  build_programs kubectl-fairlead
   if [ -n "$context" ]; then context_kubernetes; else own_kubernetes; fi
   etcd_bin=$(etcd_bin_dir)
   writer=$root/build/e2e-writer
@@ -141,6 +149,7 @@ run_demo() {
   tell "Deleting a member's volume under write load" volume_is_lost
   tell "Taking a scheduled snapshot and restoring it" backup_and_restore
   tell "Querying Prometheus" step_figures
+  tell "Starting the web console: kubectl fairlead ui $cluster" step_console
   tell "kubectl get flc" step_show
   next_steps
   note "the demo took $((SECONDS - begin)) s"

@@ -19,6 +19,9 @@ local_ctl() (
 local_is_running() { [ -e "$local_dir/pid" ] && grep -qszxF -- "--dir=$local_dir/node" "/proc/$(<"$local_dir/pid")/cmdline"; }
 local_has_exited() { ! local_is_running; }
 local_down() {
+  if [ -e "$local_dir/console.pid" ] && grep -qszxF -- --open=false "/proc/$(<"$local_dir/console.pid")/cmdline"; then
+    kill "$(<"$local_dir/console.pid")"
+  fi
   if local_is_running; then
     kill "$(<"$local_dir/pid")"
     wait_for 60 "the demo to stop" local_has_exited || fail "process $(<"$local_dir/pid") did not exit"
@@ -86,6 +89,13 @@ local_undo_mistake() {
   note "/orders/1 is $(local_ctl get /orders/1 --print-value-only) again"
 }
 
+local_start_console() {
+  KUBECONFIG=$local_dir/no-kubeconfig setsid "$bin_dir/kubectl-fairlead" ui demo --server "$local_url" --open=false \
+    >"$local_dir/console.url" 2>>"$local_dir/output" </dev/null &
+  echo $! >"$local_dir/console.pid"
+  wait_for 60 "the web console" test -s "$local_dir/console.url" || local_fail "the web console did not start"
+}
+
 local_next_steps() {
   say "The cluster keeps running. Things to try:"
   echo
@@ -94,6 +104,7 @@ local_next_steps() {
   echo "   kubectl --server $local_url get flc,flm,pods"
   echo "   kubectl --server $local_url scale flc/demo --replicas=5"
   echo
+  echo "   Web console: $(<"$local_dir/console.url")"
   echo "   Clean up: ./dev demo --local down"
 }
 
@@ -102,7 +113,7 @@ run_local_demo() {
   if has_read_only_build; then
     note "you cannot write to $root/build, so its programs are used as they are"
   else
-    build_programs fairlead fairleadctl fairlead-operator
+    build_programs
   fi
   ! local_is_running || fail "the local demo is already running" "./dev demo --local down removes it"
   local_down
@@ -126,5 +137,6 @@ run_local_demo() {
     local_fail "the healed cluster does not serve a put and a get"
   note "the healed cluster served a put and a get"
   local_undo_mistake
+  local_start_console
   local_next_steps
 }
