@@ -9,8 +9,8 @@ from harness import ROOT, programs
 WITH_ETCD = [ROOT / "README.md", *(ROOT / f"docs/{name}.md" for name in ("install", "migrate", "recovery", "users"))]
 GUIDE = sorted(ROOT.glob("docs/guide/*.md"))
 # Only these pages may have untested blocks.
-PARTLY_TESTED = [ROOT / f"docs/{name}.md"
-                 for name in ("backup", "configure", "continuous-backup", "disaster-recovery", "security", "fairleadctl", "keep-versions")]
+PARTLY_TESTED = [ROOT / f"docs/{name}.md" for name in
+                 ("backup", "configure", "console", "continuous-backup", "disaster-recovery", "security", "fairleadctl", "keep-versions")]
 SHELLS = {page: blocks.blocks_of(page.read_text(), every=page not in PARTLY_TESTED) for page in WITH_ETCD + GUIDE + PARTLY_TESTED}
 
 

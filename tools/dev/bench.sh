@@ -61,6 +61,10 @@ verb_bench() {
     bench_apiserver "${@:2}"
     return
   fi
+  if [ "${1:-}" = console ]; then
+    [[ " $* " =~ \ (-h|--help)\  ]] || bench_programs fairleadctl fairlead-bench
+    exec /usr/bin/python3 -B "$root/bench/console.py" "${@:2}" # Debian's Python has Selenium.
+  fi
   case " $* " in *" -h "* | *" --help "*)
     case $1 in archive | kubernetes | replication | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
     exec "$root/bench/run" --help

@@ -21,6 +21,7 @@ verb_help() {
       backup [NAME]     backups to a directory: corruption, links, mistyped flags           5 s
       replication [NAME]
                         standbys, and live migrations of etcd and kube-apiserver            3 min
+      console [NAME]    the web console in Chromium                                         2 min
       dev [NAME]        this script and the test harness                                    20 s
       fresh [demo | test | cmake] [archive | clone] [debian13] [conda]
                         the README's quickstart, or cmake --install, at HEAD on a minimal
@@ -89,6 +90,7 @@ verb_help() {
                         time from startup to the first write; 1,000 starts and stops        2 min
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min
       archive           a continuous backup's cost, lost writes and replay speed           3 min
+      console           the web console's size, load times and effect on puts               6 min
       replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
@@ -114,6 +116,7 @@ verb_help() {
                         push the images and charts that are in build/package                10 s
       test [--arch ARCH]
                         install them on Debian 12 and 13, and on Kubernetes                 8 min after a build
+  screenshots [DIR]     the README's picture of the console, or every page into DIR         2 min
   tidy                  check layers, purity, file sizes and formatting; lint new files     20 min, 1 min
   fmt                   format the C++ sources with clang-format                            5 s
 

@@ -175,6 +175,7 @@ test_upgrade() {
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
 cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,io_threads}_test.py "$@"; }
+console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
 local_jobs() { pytest_job local e2e/local "$@"; }
 long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
@@ -193,6 +194,7 @@ test_product() {
   long_running_jobs
   cluster_jobs
   pytest_job standby e2e/replication/standby_test.py
+  pytest_job console-http e2e/console/http_test.py
   backup_jobs
   dev_jobs
   run_jobs "$jobs_side_by_side"
@@ -218,6 +220,7 @@ test_external() {
   job conformance counted both_conformances
   job v2 v2_differential_run
   interop_jobs
+  console_jobs pages_test
   memory_jobs --short
   pytest_job migration e2e/replication/{etcd,apiserver}_test.py
   commands_jobs --short
@@ -261,7 +264,7 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | dev | long-running | memory | released | replication)
+    backup | cluster | console | dev | long-running | memory | released | replication)
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench
       "${1//-/_}_jobs" "${@:2}"
@@ -273,7 +276,7 @@ verb_test() {
       test_upgrade "$@"
       ;;
     local)
-      build_programs fairlead fairleadctl fairlead-operator
+      build_programs
       local_jobs "${@:2}"
       run_jobs 1
       ;;

@@ -1,0 +1,84 @@
+"""The console's HTTP interface and `fairleadctl usage`, without a browser."""
+
+import json
+
+import pytest
+from harness import Cluster, Member, b64, wait_for
+from sample_data import enable_auth, put_all
+
+BROWSER = {"Accept": "text/html", "User-Agent": "Mozilla/5.0"}
+CONSOLE = {"X-Fairlead-Console": "1"}
+
+
+def rpc(member, method, body=None, headers=CONSOLE):
+    return member.request("POST", f"/ui/api/{method}", body or {}, headers=headers)
+
+
+def test_only_browsers_are_redirected(member):
+    assert member.request("GET", "/", headers=BROWSER).headers["Location"] == "ui/"
+    assert member.request("GET", "/", headers={"Accept": "text/html, */*"}).text == "404 page not found\n"
+
+
+@pytest.mark.parametrize("flag", ["--fairlead-console=false", "--enable-grpc-gateway=false"])
+def test_flags_turn_the_console_off(work, flag):
+    member = Member(work).start(flag)
+    assert {member.request("GET", path, headers=BROWSER).status for path in ("/", "/ui/")} == {404}
+    assert rpc(member, "fairleadpb.Browse/List").status == 404
+    assert "total" in member.ctl("usage").stdout
+
+
+def test_files_are_small_cached_and_protected(member):
+    files = [member.request("GET", f"/ui/{name}", headers={"Accept-Encoding": "gzip"}) for name in ("", "main.js", "style.css", "icon.svg")]
+    assert sum(len(file.check().body) for file in files) <= 200_000
+    policy = files[0].headers["Content-Security-Policy"]
+    assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
+    assert member.request("GET", "/ui/", headers={"If-None-Match": files[0].headers["ETag"]}).status == 304
+    assert "preact" in member.request("GET", "/ui/licenses.txt").text
+
+
+def test_cross_site_and_unknown_calls_are_rejected(member):
+    write = {"success": [{"request_put": {"key": b64("key")}}]}
+    for headers in {}, CONSOLE | {"Sec-Fetch-Site": "same-site"}:
+        assert rpc(member, "etcdserverpb.KV/Txn", write, headers).status == 403
+    assert "Access-Control-Allow-Origin" not in member.request("OPTIONS", "/ui/api/etcdserverpb.KV/Txn").headers
+    assert {rpc(member, name).status for name in ("", "fairleadpb.Browse/Typo", "etcdserverpb.Auth/AuthEnable")} == {404}
+    assert member.get("key") is None
+
+
+def test_a_certificate_is_a_user_unless_a_proxy_presents_it(work, pki):
+    tls = pki.issue("app")
+    member = Member(work, tls=tls, flags=tls.client_auth_flags()).start()
+    put_all(member, {"/app/a": b"", "/private/b": b""})
+    enable_auth(member)
+    assert rpc(member, "fairleadpb.Diagnostics/Session").json() == {"member": "default", "user": "app"}
+    assert rpc(member, "fairleadpb.Diagnostics/Activity").status == 403
+    overview = rpc(member, "fairleadpb.Diagnostics/Overview").text
+    assert "data_bytes" not in overview and "2 keys" not in overview and "certificate expires" in overview
+    assert json.loads(member.ctl("usage", "-w=json").stdout)["total"]["keys"] == 1
+    assert "user name is empty" in rpc(member, "fairleadpb.Browse/List", headers=CONSOLE | {"Via": "1.1 proxy"}).text
+
+
+def test_the_overview_has_the_findings_of_doctor(work):
+    member = Cluster(work, 2).start()[0]
+
+    def matches():
+        console = rpc(member, "fairleadpb.Diagnostics/Overview").json()["findings"]
+        doctor = json.loads(member.ctl("doctor", "--sample=10ms", "-w=json", code=None).stdout)["findings"]
+        first, second = ({(one["check"], one["level"], one.get("advice", "")) for one in found} for found in (console, doctor))
+        return first == second and first
+
+    assert ("size", "warn", "use an odd number of voting members") in wait_for("equal findings", matches)
+
+
+def test_the_usage_command(member):
+    put_all(member, {"/a/1": b"v" * 1020, "/b/1": b"", "/b/2": b"", "c\x1b": b""})
+
+    def rows(*args):
+        return [line.split() for line in member.ctl("usage", *args).stdout.splitlines()[1:]]
+
+    assert [(*row[:3], row[-1]) for row in rows()[:3]] == [("1", "KiB", "1", '"/a/"'), ("8", "B", "2", '"/b/"'), ("2", "B", "1", r'"c\x1b"')]
+    assert [row[-1] for row in rows("--sort-by=keys", "--limit=1")] == ['"/b/"', "--limit"]
+    wait_for("a write rate", lambda: member.put("/b/2", "") and rows("/b/", "--sort-by=writes")[0][-1] == '"/b/2"')
+    for flag in "--limit=0", "--sort-by=name":
+        assert "must be" in member.ctl("usage", flag, code=128).stderr
+    member.ctl("us", "list")
