@@ -54,7 +54,7 @@ def latency_ratios(work: Path, cluster: Cluster, urls: list[str], rounds: int, s
 
 
 def fill(cluster: Cluster, keys: int) -> str:
-    load(cluster, "fill", "--keys", keys, "--prefix", "/bench/")
+    load(cluster, "fill", "--keys", keys)
     leader = next(member for member in cluster.members if member.is_leader())
     leader.call("lease/grant", {"TTL": 36000})
     return str(leader.url)

@@ -55,7 +55,7 @@ export function KeysPage({ params, session }: PageProps): VNode {
           </button>
         }
       >
-        <Search label="Key names in this folder and below" value={search} href={(text) => link("keys", { prefix, lease, search: text })} />
+        <Search label="Key name contains…" value={search} href={(text) => link("keys", { prefix, lease, search: text })} />
         {lease && <p class="notice accent">Only keys of lease {leaseId(lease)}</p>}
         <Loaded query={query}>
           {({ entries, next }) => (

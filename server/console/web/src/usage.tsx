@@ -37,7 +37,7 @@ function Treemap({ tiles, format }: { tiles: Tile[]; format: (value: number) => 
           title={`${data.name}: ${format(data.value)}`}
           style={{ left: `${x0 / 1.6}%`, top: `${y0}%`, width: `${(x1 - x0) / 1.6}%`, height: `${y1 - y0}%`, "--hue": `${255 - i * 47}` }}
         >
-          {x1 - x0 > 14 && y1 - y0 > 14 && (
+          {x1 - x0 > 18 && y1 - y0 > 7 && (
             <>
               <strong>{data.name}</strong>
               <span>{format(data.value)}</span>
