@@ -18,19 +18,19 @@ namespace {
 
 std::string archive_metrics(archive::Session& session, const archive::Archiver::Report& r) {
   std::string page;
-  const auto add = [&](const std::string& suffix, const char* help, auto value) {
-    const std::string name = "fairlead_archive_" + suffix;
+  const auto add = [&](const std::string& name, const char* help, auto value) {
     page += "# HELP " + name + " " + help + "\n# TYPE " + name +
             (name.ends_with("_total") ? " counter\n" : " gauge\n") + name + " " + std::to_string(value) + "\n";
   };
-  add("lag_seconds", "Writes up to this old may be missing from the store.",
+  add("fairlead_archive_lag_seconds", "Writes up to this old may be missing from the store.",
       static_cast<double>(session.env.now_ms() - session.safe_at) / 1000);
-  add("first_timestamp_seconds", "The first recoverable time, or 0.", r.first_ms / 1000);
-  add("last_timestamp_seconds", "The last recoverable time, or 0.", r.last_ms / 1000);
-  add("last_gap_timestamp_seconds", "When the newest gap ended or damage was found, or 0.", r.last_gap_ms / 1000);
-  add("stored_bytes", "The size of the archive.", r.bytes);
-  add("queued_bytes", "Changes that wait for their upload.", session.queued_bytes.load());
-  add("errors_total", "Failed attempts to read the source or use the store.", session.errors.load());
+  add("fairlead_archive_first_timestamp_seconds", "The first recoverable time, or 0.", r.first_ms / 1000);
+  add("fairlead_archive_last_timestamp_seconds", "The last recoverable time, or 0.", r.last_ms / 1000);
+  add("fairlead_archive_last_gap_timestamp_seconds", "When the newest gap ended or damage was found, or 0.",
+      r.last_gap_ms / 1000);
+  add("fairlead_archive_stored_bytes", "The size of the archive.", r.bytes);
+  add("fairlead_archive_queued_bytes", "Changes that wait for their upload.", session.queued_bytes.load());
+  add("fairlead_archive_errors_total", "Failed attempts to read the source or use the store.", session.errors.load());
   return page;
 }
 
