@@ -73,6 +73,7 @@ void show_usage(Context& c) {
   if (result.error_code() == grpc::StatusCode::UNIMPLEMENTED)
     fail(kExitError,
          "the endpoint does not report usage; connect directly to a member that runs Fairlead 0.2 or later");
+  if (is_etcd_error(result, "user name is empty")) fail(kExitError, "authentication is enabled: pass --user");
   must(result);
   format == Format::kJson ? print_usage_json(response) : print_usage_table(response, c.on("hex"));
 }

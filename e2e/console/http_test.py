@@ -50,12 +50,17 @@ def test_a_certificate_is_a_user_unless_a_proxy_presents_it(work, pki):
     member = Member(work, tls=tls, flags=tls.client_auth_flags()).start()
     put_all(member, {"/app/a": b"", "/private/b": b""})
     enable_auth(member)
-    assert rpc(member, "fairleadpb.Diagnostics/Session").json() == {"member": "default", "user": "app"}
+    assert rpc(member, "fairleadpb.Diagnostics/Session").json() == {"member": "default", "user": "app", "has_leader": True}
     assert rpc(member, "fairleadpb.Diagnostics/Activity").status == 403
     overview = rpc(member, "fairleadpb.Diagnostics/Overview").text
     assert "data_bytes" not in overview and "2 keys" not in overview and "certificate expires" in overview
     assert json.loads(member.ctl("usage", "-w=json").stdout)["total"]["keys"] == 1
     assert "user name is empty" in rpc(member, "fairleadpb.Browse/List", headers=CONSOLE | {"Via": "1.1 proxy"}).text
+
+
+def test_a_member_name_that_is_not_utf8_gives_an_error(work):
+    member = Member(work, "caf\udce9").start()
+    assert "not valid UTF-8" in rpc(member, "fairleadpb.Diagnostics/Session").text and member.healthy()
 
 
 def test_the_overview_has_the_findings_of_doctor(work):
@@ -76,7 +81,7 @@ def test_the_usage_command(member):
     def rows(*args):
         return [line.split() for line in member.ctl("usage", *args).stdout.splitlines()[1:]]
 
-    assert [(*row[:3], row[-1]) for row in rows()[:3]] == [("1", "KiB", "1", '"/a/"'), ("8", "B", "2", '"/b/"'), ("2", "B", "1", r'"c\x1b"')]
+    assert [" ".join([*row[:3], row[-1]]) for row in rows()[:3]] == ['1 KiB 1 "/a/"', '8 B 2 "/b/"', r'2 B 1 "c\x1b"']
     assert [row[-1] for row in rows("--sort-by=keys", "--limit=1")] == ['"/b/"', "--limit"]
     wait_for("a write rate", lambda: member.put("/b/2", "") and rows("/b/", "--sort-by=writes")[0][-1] == '"/b/2"')
     for flag in "--limit=0", "--sort-by=name":

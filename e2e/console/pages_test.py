@@ -63,7 +63,7 @@ def test_the_leader_is_killed_and_then_the_other_members(page, cluster, member):
     next(other for other in cluster.running() if other is not member).kill()
     page.wait_for_text("writes fail")
     page.open(member.url, "keys?key=key")
-    page.wait_for_text("still readable")
+    page.wait_for_text("still readable", "has no leader")
     member.kill()
     page.wait_for_text("Disconnected", "still readable")
     cluster.start()
@@ -94,7 +94,7 @@ def test_paging_and_search_by_keyboard(page, member):
     page.wait_for_text("new", within=".list")
     page.press("4", Keys.ENTER)
     page.wait_for_text("Key040")
-    page.press(Keys.TAB, Keys.TAB, Keys.DOWN, Keys.ENTER)
+    page.press(Keys.DOWN, Keys.DOWN, Keys.ENTER)
     page.wait_for_text("value 41")
     page.driver.refresh()
     page.wait_for_text("value 41", "Key049")
@@ -177,6 +177,22 @@ def test_a_concurrent_edit_is_not_overwritten_and_the_lease_stays(page, member):
     page.click("Confirm edit")
     page.wait_for_text("version 3", "lease 7")
     assert member.get("key") == "mine"
+
+
+def test_a_draft_survives_navigation_and_a_first_login(page, member):
+    member.put("key", "original")
+    page.open(member.url, "keys")
+    page.click("key")
+    page.click("Edit")
+    page.fill("textarea", "draft")
+    page.press(Keys.TAB, Keys.TAB, Keys.ENTER, Keys.ENTER)
+    page.driver.back()
+    assert member.get("key") == "original"
+    page.sign_in("root", enable_auth(member))
+    page.wait_for_text("Sign out")
+    page.click("Review")
+    page.click("Confirm edit")
+    page.wait_for_text("version 2", "draft")
 
 
 def test_usage_and_activity(page, work, member):

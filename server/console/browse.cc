@@ -61,7 +61,7 @@ Status BrowseService::history(const net::CallRef& call, const Bytes& in) {
     version->set_deleted(deleted);
   }
   response.set_compact_revision(index.compact_revision(request.key()));
-  response.set_writable(state.replication().primary() &&
+  response.set_writable(state.replication().primary() && !node_.is_learner() &&
                         state.auth().check_write({who.user, state.auth().revision()}, request.key(), "").is_ok());
   call->reply(proto::serialize(response));
   return {};

@@ -33,6 +33,7 @@ void Console::session(const net::CallRef& call, const Bytes&) {
   const state::Auth& auth = node_.state().auth();
   if (auth.enabled() && auth.user(response.user()) == nullptr)
     return call->finish({Code::kUnauthenticated, "fairlead: the certificate's common name is not a user"});
+  response.set_has_leader(node_.has_leader());
   response.set_admin(api_.access().require_admin(call).is_ok());
   call->reply(proto::serialize(response));
 }

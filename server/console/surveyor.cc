@@ -56,9 +56,13 @@ void Surveyor::start() {
     if (id == node_.member_id())
       make_report([this, index](const std::string& report) { add_report(index, {}, report); });
     else
-      node_.peer_calls().call(id, node::kCallReport, "", kReportTimeout,
-                              lifetime_.guard(std::bind_front(&Surveyor::add_report, this, index)));
+      request_report(index);
   }
+}
+
+void Surveyor::request_report(size_t member) {
+  node_.peer_calls().call(MemberId(survey_.members[member].member.id()), node::kCallReport, "", kReportTimeout,
+                          lifetime_.guard(std::bind_front(&Surveyor::add_report, this, member)));
 }
 
 void Surveyor::make_report(std::function<void(const std::string&)> done) {
@@ -79,6 +83,7 @@ void Surveyor::make_report(std::function<void(const std::string&)> done) {
 }
 
 void Surveyor::add_report(size_t member, const Status& status, std::string_view payload) {
+  if (status == node::err_leader_changed() && loop_.now() < started_at_ + kReportTimeout) return request_report(member);
   diagnosis::MemberView& view = survey_.members[member];
   fairleadpb::MemberReport report;
   view.answers = status.is_ok() && report.ParseFromArray(payload.data(), static_cast<int>(payload.size()));

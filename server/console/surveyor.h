@@ -18,6 +18,7 @@ class Surveyor {
 
  private:
   void start();
+  void request_report(size_t member);
   void make_report(std::function<void(const std::string&)> done);
   void add_report(size_t member, const Status& status, std::string_view payload);
   void finish();

@@ -192,6 +192,8 @@ class GatewayCall final : public net::ServerCall {
     net::HttpResponse response = net::HttpResponse::json(200, "");
     response.source = json_body(*method_.output_type(), parts);
     if (!response.source) response.body = Bytes::take(json(parts));
+    if (!response.source && response.body.empty())
+      return finish(internal_error("fairlead: a name or address in the response is not valid UTF-8"));
     response.headers.emplace_back("Grpc-Metadata-Content-Type", "application/grpc");
     reply_->send(std::move(response));
     over(Status(), parts);
@@ -310,7 +312,9 @@ class GatewayCall final : public net::ServerCall {
   Bytes line(std::span<const Bytes> parts) const {
     if (options_.watch_lines && parts.size() > 1 && answers_with("etcdserverpb.WatchResponse"))
       return options_.watch_lines->line(parts.front(), parts.subspan(1));
-    return Bytes::take("{\"result\":" + json(parts) + "}\n");
+    const std::string result = json(parts);
+    CHECK(!result.empty(), "cannot parse the server's own response");
+    return Bytes::take("{\"result\":" + result + "}\n");
   }
   std::string json(std::span<const Bytes> parts) const {
     std::string bytes;
@@ -319,8 +323,7 @@ class GatewayCall final : public net::ServerCall {
     google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
                                               static_cast<int>(bytes.size()));
     in.SetRecursionLimit(kReplyDepthMax);
-    CHECK(message->ParseFromCodedStream(&in), "cannot parse the server's own response");
-    return to_json(*message);
+    return message->ParseFromCodedStream(&in) ? to_json(*message) : "";
   }
 
   void head() {

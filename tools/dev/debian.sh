@@ -4,7 +4,7 @@
 # debian_base_archive [SUITE]: sets debian_archive. The default is bookworm (Debian 12).
 debian_base_archive() {
   local suite=${1:-bookworm}
-  debian_archive=$cache_dir/debian-$suite.tar
+  debian_archive=$cache_dir/debian-$suite-minimal.tar
   once "$debian_archive" "Debian $suite by debootstrap" bootstrap_debian "$suite"
 }
 bootstrap_debian() {

@@ -17,6 +17,7 @@ tell() {
 }
 
 own_kubernetes() {
+  build_programs kubectl-fairlead
   make_images
   go_programs helm
   kube_up
@@ -47,6 +48,7 @@ context_kubernetes() {
     go_programs etcd
     note "images: $FAIRLEAD_IMAGE, $FAIRLEAD_OPERATOR_IMAGE"
   else
+    build_programs kubectl-fairlead
     make_images
     bring_images
   fi
@@ -103,10 +105,13 @@ step_show() {
 }
 
 step_console() {
-  local command=(env "PATH=$(dirname "$(command -v "${kubectl[0]}")"):$PATH" "$bin_dir/kubectl-fairlead" ui "$cluster" -n "$namespace" --open=false)
+  local path command=(kubectl-fairlead ui "$cluster" -n "$namespace" --open=false)
+  path=$bin_dir:$(dirname "$(command -v "${kubectl[0]}")"):$PATH
+  console="install the kubectl plugin, and run: kubectl fairlead ui $cluster -n $namespace"
+  PATH=$path command -v kubectl-fairlead >/dev/null || return 0 # A demo with given images compiles nothing.
   if [ -n "$context" ]; then command+=(--context "$context"); else command+=(--kubeconfig "$admin_kubeconfig"); fi
-  in_background console "${command[@]}"
-  wait_for 60 "the web console" grep -q '^http' "$logs/console.log"
+  in_background console env "PATH=$path" "${command[@]}"
+  wait_for 60 "the web console" grep -q '^http' "$logs/console.log" && console=$(grep -m 1 '^http' "$logs/console.log")
 }
 
 next_steps() {
@@ -122,7 +127,7 @@ next_steps() {
   echo "   2. $prefix exec svc/$cluster-client -- etcdctl put color blue"
   echo "   3. $prefix delete pod $(leader_pod) && $prefix get flc demo -w"
   echo
-  echo "   Console:    $(grep -m 1 '^http' "$logs/console.log")"
+  echo "   Console:    $console"
   echo "   Prometheus: http://127.0.0.1:$prometheus_port/graph?g0.expr=etcd_mvcc_put_total&g0.tab=0"
   echo "   Clean up:   ./dev demo down${context:+ --context $context}"
   echo
@@ -135,7 +140,6 @@ run_demo() {
   local begin=$SECONDS
   on_interrupt=interrupted
   trap 'interrupted; exit 130' INT TERM
-  build_programs kubectl-fairlead
   if [ -n "$context" ]; then context_kubernetes; else own_kubernetes; fi
   etcd_bin=$(etcd_bin_dir)
   writer=$root/build/e2e-writer

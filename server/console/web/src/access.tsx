@@ -60,7 +60,7 @@ function permissionList(access: Access, roles: string[]): ComponentChildren {
 
 export function AccessPage({ params: { search = "", from }, session }: PageProps): VNode {
   const offset = Math.max(0, Number(from) || 0);
-  const query = useQuery(() => loadAccess(session, toText(search) ?? "", offset), [session, search, offset], 30);
+  const query = useQuery(() => loadAccess(session, toText(search) ?? "", offset), [session.user, session.admin, search, offset], 30);
   return (
     <>
       {!session.user && (

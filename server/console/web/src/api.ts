@@ -5,6 +5,7 @@ export interface Session {
   member?: string;
   user?: string;
   admin?: boolean;
+  has_leader?: boolean;
 }
 export interface KeyGroup {
   key?: string;
@@ -42,7 +43,7 @@ export const refresh = (): boolean => events.dispatchEvent(new Event("refresh"))
 function errorOf(code: number, message: string): ApiError {
   const text = message.replace(/^(etcdserver|fairlead): (mvcc: )?/, "");
   if (code === 16 || /^(user name is empty|revision of auth store is old)/.test(text)) return new ApiError("login", text);
-  return new ApiError(code === 7 ? "forbidden" : code === 14 || code === 4 ? "unavailable" : "other", text);
+  return new ApiError(code === 7 ? "forbidden" : [1, 2, 4, 13, 14].includes(code) ? "unavailable" : "other", text);
 }
 
 export async function call<T>(method: string, request: object = {}): Promise<T> {
@@ -56,11 +57,12 @@ export async function call<T>(method: string, request: object = {}): Promise<T> 
       body: JSON.stringify(request),
       signal: AbortSignal.timeout(method.endsWith("/Session") ? 5000 : 15_000),
     });
-    body = response.status === 413 ? { message: "request is too large" } : await response.json();
+    body = response.status === 413 ? { code: 3, message: "request is too large" } : await response.json();
   } catch {
     throw new ApiError("disconnected", "the member does not respond");
   }
   if (response.ok) return body;
+  if (!body.code) throw new ApiError("disconnected", "a proxy cannot reach the member");
   const error = errorOf(body.code, body.message);
   if (error.kind === "login" && token === sessionStorage.getItem("token")) events.dispatchEvent(new Event("login"));
   throw error;

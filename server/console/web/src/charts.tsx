@@ -31,6 +31,8 @@ interface ChartProps {
 
 const timeOf = (sample?: Sample): number => num(sample?.unix_ms);
 const clock = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
+// The first bucket of the histogram ends at 1 ms.
+const syncTime = (seconds: number): string => (seconds < 0.001 ? "< 1 ms" : duration(seconds));
 const quantiles = (of: "requests" | "syncs"): Lines => ({
   p99: (sample) => (sample[of].count ? num(sample[of].p99_micros) / 1e6 : undefined),
   p50: (sample) => (sample[of].count ? num(sample[of].p50_micros) / 1e6 : undefined),
@@ -111,7 +113,7 @@ async function loadSamples(known: Sample[] = []): Promise<Sample[]> {
 }
 
 export function Charts({ params, session }: PageProps): VNode {
-  const query = useQuery(loadSamples, [], SAMPLE_SECONDS);
+  const query = useQuery(loadSamples, [session.member], SAMPLE_SECONDS);
   const names = Object.keys(RANGES) as (keyof typeof RANGES)[];
   const recorded = timeOf(query.data?.at(-1)) - timeOf(query.data?.[0]);
   const range = names.find((name) => (params.range ? name === params.range : recorded < 2 * RANGES[name])) ?? "1h";
@@ -132,7 +134,7 @@ export function Charts({ params, session }: PageProps): VNode {
               lines={{ "": (sample) => num(sample.requests.count) / SAMPLE_SECONDS }}
             />
             <Chart title="Latency" samples={samples} span={span} format={duration} lines={quantiles("requests")} />
-            <Chart title="Disk sync" samples={samples} span={span} format={duration} lines={quantiles("syncs")} />
+            <Chart title="Disk sync" samples={samples} span={span} format={syncTime} lines={quantiles("syncs")} />
           </div>
         )}
       </Loaded>

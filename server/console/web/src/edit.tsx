@@ -1,6 +1,6 @@
 // Creates, edits, reverts and deletes a key. A write succeeds only if the key is still as the user saw it.
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, call, type KeyValue, refresh } from "./api";
 import { Dialog } from "./components";
 import { type Bytes, escapeBytes, fromBase64, keyText, toBytes, unescapeBytes } from "./format";
@@ -30,6 +30,7 @@ async function compareAndSwap(name: Bytes, base?: KeyValue, value?: Bytes): Prom
 
 function failureText({ kind, message }: ApiError): string {
   if (kind === "disconnected" || kind === "unavailable") return `The result is unknown: ${message}. It is safe to try again.`;
+  if (message.includes("space exceeded")) return `Nothing was changed: ${message}. The overview explains how to free space.`;
   return `Nothing was changed: ${kind === "login" ? "the session had expired. Try again" : message}.`;
 }
 
@@ -37,7 +38,8 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
   const { action, value: original = "" } = change;
   const hasEditor = action === "Create" || action === "Edit";
   const [plain] = useState(() => editableText(original));
-  const [text, setText] = useState(() => plain ?? escapeBytes(original, "\n"));
+  const [initial] = useState(() => plain ?? escapeBytes(original, "\n"));
+  const [text, setText] = useState(initial);
   const [name, setName] = useState(escapeBytes(change.key));
   const [base, setBase] = useState(change.base);
   const [editing, setEditing] = useState(hasEditor);
@@ -46,15 +48,28 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
   const key = unescapeBytes(name);
   const value = (): Bytes => (plain === undefined ? unescapeBytes(text) : toBytes(text));
 
+  // Pressing Enter twice must not skip the review.
+  const back = useRef<HTMLButtonElement>(null);
+  useLayoutEffect(() => back.current?.focus(), [editing]);
+
   const write = async (): Promise<void> => {
-    if (await compareAndSwap(key, base, action === "Delete" ? undefined : value())) {
-      location.hash = action === "Create" ? keyLink(key) : link("keys", { ...currentRoute().params, rev: "", diff: "", before: "" });
-      return onClose();
+    const wanted = action === "Delete" ? undefined : value();
+    if (!(await compareAndSwap(key, base, wanted))) {
+      // An earlier attempt with an unknown result may have succeeded.
+      const now = await readKey(key);
+      if ((now && fromBase64(now.value)) !== wanted) return reportConflict(now);
     }
-    if (action === "Create") return setProblem("This key already exists. Choose another name, or edit that key.");
-    const now = await readKey(key);
-    setBase(now);
-    setProblem(`The key was ${now ? "changed" : "deleted"} in the meantime, so nothing was written. Review it before you confirm again.`);
+    location.hash = action === "Create" ? keyLink(key) : link("keys", { ...currentRoute().params, rev: "", diff: "", before: "" });
+    onClose();
+  };
+  const reportConflict = (now?: KeyValue): void => {
+    const cause = `The key was ${now ? "changed" : "deleted"} in the meantime, so nothing was written.`;
+    if (action === "Create") setProblem("This key already exists. Choose another name, or edit that key.");
+    else if (action === "Delete") setProblem(`${cause} Select Cancel to see its new value.`);
+    else {
+      setBase(now);
+      setProblem(`${cause} Review it before you confirm again.`);
+    }
   };
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
@@ -66,7 +81,7 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
     refresh();
   };
   const dismiss = (): void => {
-    if (value() === original) onClose();
+    if (text === initial) onClose();
     else setProblem("You have unsaved changes. Select Cancel to discard them.");
   };
   const review = (): VNode => {
@@ -83,7 +98,7 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
   };
   return (
     <Dialog title={`${action} key`} onCancel={dismiss}>
-      <form onSubmit={submit}>
+      <form onSubmit={submit} data-unsaved={text !== initial}>
         {editing && action === "Create" ? (
           <label>
             Key
@@ -113,7 +128,7 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
             Cancel
           </button>
           {hasEditor && !editing && (
-            <button type="button" onClick={() => setEditing(true)}>
+            <button ref={back} type="button" onClick={() => setEditing(true)}>
               Back
             </button>
           )}

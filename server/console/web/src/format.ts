@@ -32,7 +32,7 @@ export function escapeBytes(bytes: Bytes, keep = ""): string {
 const byteOf = (_: string, digits: string): Bytes => String.fromCharCode(Number.parseInt(digits, 16));
 export const unescapeBytes = (text: string): Bytes => toBytes(text).replace(/\\x([0-9a-f]{2})/gi, byteOf);
 export const percentDecode = (text: string): Bytes => toBytes(text).replace(/%([0-9a-f]{2})/gi, byteOf);
-export const keyText = (key: Bytes): string => escapeBytes(key.slice(0, 1024)) + (key.length > 1024 ? "…" : "");
+export const keyText = (key: Bytes): string => escapeBytes(key.slice(0, 400)).replace(/ $/, "\\x20") + (key.length > 400 ? "…" : "");
 
 /** Describes an etcd key range. */
 export function rangeText(key: Bytes, end: Bytes): string {

@@ -29,7 +29,8 @@ async function loadDetails(name: Bytes, params: Params, previous?: Details): Pro
   const latest = await historyBefore();
   const history = params.before ? await historyBefore(params.before) : latest;
   const newest = latest.versions?.[0]?.revision;
-  if (previous && previous.newest === newest) return { ...previous, history };
+  if (previous && previous.newest === newest && previous.history.compact_revision === history.compact_revision)
+    return { ...previous, history };
   const readAt = async (revision: number): Promise<KeyValue | undefined> => {
     if (!Number.isSafeInteger(revision) || revision < 1) throw new Error("the URL has an invalid revision");
     const compacted = num(latest.compact_revision);
@@ -76,7 +77,7 @@ function Contents({ details: { shown, compared }, params }: { details: Details; 
   if (!shown && !compared)
     return (
       <Empty title={params.rev ? "The key did not exist at this revision" : "This key does not exist"}>
-        If it was deleted, select an earlier revision below to revert to it.
+        A deleted key can be reverted from its history, until that is compacted.
       </Empty>
     );
   const value = fromBase64(shown?.value);

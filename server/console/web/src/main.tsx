@@ -29,6 +29,7 @@ function Login({ user, onDone }: { user?: string; onDone: () => void }): VNode {
       const { message } = failure as Error;
       if (message !== "authentication is not enabled") return setError(message);
     }
+    if (user && user !== fieldOf(event, "user")) location.reload();
     onDone();
     refresh();
   };
@@ -77,10 +78,14 @@ function signOut(): void {
   location.reload();
 }
 
-function focusSearch(event: KeyboardEvent): void {
-  if (event.key !== "/" || (event.target as Element).matches("input, textarea")) return;
+function handleShortcut(event: KeyboardEvent): void {
+  const from = event.target as Element;
+  const toSearch = event.key === "/" && !from.matches("input, textarea");
+  const toList = event.key === "ArrowDown" && from.matches("body, [type=search]");
+  const target = (toSearch || toList) && document.querySelector<HTMLElement>(toSearch ? "[type=search]" : ".list a");
+  if (!target) return;
   event.preventDefault();
-  document.querySelector<HTMLElement>("[type=search]")?.focus();
+  target.focus();
 }
 
 function App(): VNode {
@@ -88,10 +93,18 @@ function App(): VNode {
   const [needsLogin, setNeedsLogin] = useState(false);
   const query = useCall<Session>("fairleadpb.Diagnostics/Session", {}, 3);
   useLayoutEffect(() => {
-    addEventListener("hashchange", () => setRoute(currentRoute()));
-    addEventListener("keydown", focusSearch);
+    const hasUnsavedChanges = (): boolean => document.querySelector("[data-unsaved=true]") !== null;
+    addEventListener("hashchange", (event) => {
+      if (hasUnsavedChanges()) history.pushState(null, "", event.oldURL);
+      else setRoute(currentRoute());
+    });
+    addEventListener("beforeunload", (event) => hasUnsavedChanges() && event.preventDefault());
+    addEventListener("keydown", handleShortcut);
     events.addEventListener("login", () => setNeedsLogin(true));
   }, []);
+  useLayoutEffect(() => {
+    if (query.data && !query.data.user) setNeedsLogin(false);
+  }, [query.data]);
   const page = PAGES.find(({ name }) => name === route.page);
   const { member, user } = query.data ?? {};
   const disconnected = query.error?.kind === "disconnected";
@@ -128,7 +141,12 @@ function App(): VNode {
           member.
         </p>
       )}
-      <main class={disconnected ? "stale" : ""} key={user}>
+      {query.data && !query.data.has_leader && !disconnected && (
+        <p class="notice warn" role="alert">
+          <strong>This member has no leader.</strong> Its data may be out of date, and writes fail.
+        </p>
+      )}
+      <main class={disconnected ? "stale" : ""}>
         {(query.data || query.error?.kind !== "login") && (
           <Loaded query={query}>
             {(session) =>
