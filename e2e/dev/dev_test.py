@@ -114,7 +114,7 @@ def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree
         assert result.returncode == 0 and result.stdout, (command, result)
         return set(result.stdout.split())
     assert requirements("test") == requirements("demo --local") == requirements("setup --build")
-    assert not [item for item in requirements("test") if item.startswith("+")]
+    assert [item for item in requirements("test") if item.startswith("+")] == ["+node"]
     assert {"etcd-client", "dpkg-dev"} <= requirements("test all")
     suites = re.findall(r"^ {6}([a-z][\w-]+)", re.search(r"^  test .*?^  \w", run(tree, "./dev help").stdout, re.M | re.S)[0], re.M)
     parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)

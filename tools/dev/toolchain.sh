@@ -18,7 +18,7 @@ conda_packages() {
   conda_bin=$dir/bin
 }
 
-has_build_packages() { [ "$(missing_packages "${build_packages[@]}")" = +node ] && command -v npm >/dev/null; }
+has_build_packages() { [ -z "$(missing_packages "${build_packages[@]}" | grep -vx +node)" ] && command -v npm >/dev/null; }
 choose_toolchain() {
   mapfile -t build_packages < <(expand_requirements @build)
   case ${FAIRLEAD_TOOLCHAIN:-} in
