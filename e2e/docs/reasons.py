@@ -13,11 +13,12 @@ PAGE = ROOT / "docs/kubernetes/conditions.md"
 WORD = re.compile(r'"([A-Z]+[a-z]+(?:[A-Z][A-Za-z]*)?)"')
 # The CamelCase strings in these sources belong to Kubernetes objects or to the planner's tests.
 OTHERS = {"controller/certificates.cc", "convert.cc", "jobs.cc", "judge.cc", "names.cc", "notation.cc", "objects.cc", "observe.cc",
-          "pod_settings.cc", "nodes.cc"}
+          "pod_settings.cc", "nodes.cc", "job_builder.cc"}
 # These strings are not reasons: condition statuses, states of pods and Jobs, and field values.
 NO_REASONS = {"True", "False", "Unknown", "CrashLoopBackOff", "ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "InvalidImageName",
               "DeadlineExceeded", "PodScheduled", "Running", "Succeeded", "Allow", "Replace", "Checksum", "Restore",
-              "Damaged", "ContainerCreating", "PodInitializing", "StartError", "Image", "DataMissing", "DataDamaged", "Retain", "Bound"}
+              "Damaged", "ContainerCreating", "PodInitializing", "StartError", "Image", "DataMissing", "DataDamaged", "Retain", "Bound",
+              "OnFailure", "Pod"}
 
 
 def in_code() -> set[str]:
