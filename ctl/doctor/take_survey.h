@@ -11,8 +11,7 @@ using namespace diagnosis;
 
 struct SurveyOptions {
   bool metrics = true;
-  // Where the pages of metrics are, in the place of the members' client URLs (--metrics-urls); the member is told by
-  // the page itself.
+  // Replaces the members' client URLs (--metrics-urls). The metric etcd_server_id identifies each member.
   std::vector<std::string> metrics_urls;
 };
 // `token`: filled by the first survey that logs in, so that later ones need not.
