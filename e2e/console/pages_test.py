@@ -79,6 +79,7 @@ def test_a_standby_shows_its_role_and_is_read_only(page, work, member):
     page.wait_for_text("standby", "Replication lag")
     page.open(member.url, "keys?key=key")
     page.wait_for_text("copied", "read-only")
+    assert "New key" not in page.text()
 
 
 def test_paging_and_search_by_keyboard(page, member):
@@ -221,6 +222,16 @@ def test_an_election_passes_to_the_waiter(page, work, member):
     page.wait_for_text("second", within="td:nth-child(3)")
     first.stop()
     page.wait_for_text("second", within="td:nth-child(2)")
+
+
+def test_only_a_user_who_may_write_is_offered_a_new_key(page, member):
+    password = enable_auth(member)
+    page.open(member.url, "keys")
+    page.sign_in("app", password)
+    page.wait_for_text("New key")
+    member.ctl(f"--user=root:{password}", "role", "revoke-permission", "team", "/app/", "--prefix")
+    page.wait_for_text("read-only")
+    assert "New key" not in page.text()
 
 
 def test_a_restricted_user_and_an_expired_session(page, member):

@@ -6,6 +6,8 @@
 
 namespace fairlead::console {
 
+bool accepts_writes(const node::Node& node) { return node.state().replication().primary() && !node.is_learner(); }
+
 void BrowseService::add_routes(net::Router& router) {
   const auto add = [&](const std::string& name, auto method) {
     router.add_unary("/fairleadpb.Browse/" + name, [this, method](net::CallRef call, Bytes in) {
@@ -61,7 +63,7 @@ Status BrowseService::history(const net::CallRef& call, const Bytes& in) {
     version->set_deleted(deleted);
   }
   response.set_compact_revision(index.compact_revision(request.key()));
-  response.set_writable(state.replication().primary() && !node_.is_learner() &&
+  response.set_writable(accepts_writes(node_) &&
                         state.auth().check_write({who.user, state.auth().revision()}, request.key(), "").is_ok());
   call->reply(proto::serialize(response));
   return {};

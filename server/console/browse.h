@@ -12,6 +12,9 @@ namespace fairlead::console {
 
 constexpr size_t kScansMax = 64;
 
+// Standbys and learners reject writes from every user.
+bool accepts_writes(const node::Node& node);
+
 class BrowseService final : public api::Service {
  public:
   BrowseService(const io::World& world, node::Node& node, api::AccessControl& access, const Sampler& sampler)

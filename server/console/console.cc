@@ -35,6 +35,7 @@ void Console::session(const net::CallRef& call, const Bytes&) {
     return call->finish({Code::kUnauthenticated, "fairlead: the certificate's common name is not a user"});
   response.set_has_leader(node_.has_leader());
   response.set_admin(api_.access().require_admin(call).is_ok());
+  response.set_writable(accepts_writes(node_) && auth.may_write_any_key(response.user()));
   call->reply(proto::serialize(response));
 }
 

@@ -123,6 +123,7 @@ class Auth {
   Status check(const Identity& who, const mvcc::Command& command, const mvcc::Keyspace& keyspace) const;
   // Returns null if the user may read every key. The result is valid until the next check or change.
   Result<const KeyRanges*> readable_keys(std::string_view name) const;
+  bool may_write_any_key(std::string_view name) const;
 
   // Whether credentials shown at this auth revision still stand: the user was neither deleted nor given another
   // password since, nor was authentication off meanwhile. Not replicated: after a start older ones do not.

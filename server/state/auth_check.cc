@@ -64,6 +64,14 @@ Result<const KeyRanges*> Auth::readable_keys(std::string_view name) const {
   return r.root ? all : &r.read;
 }
 
+bool Auth::may_write_any_key(std::string_view name) const {
+  if (!enabled_) return true;
+  const User* found = user(name);
+  if (!found) return false;
+  const Rights& r = rights(*found);
+  return r.root || r.write.first_from("") != nullptr;
+}
+
 // Who writes a key with a lease decides over its end, and with it over all keys of that lease.
 Status Auth::check_lease_write(const Identity& who, int64_t lease, const mvcc::Keyspace& keyspace) const {
   if (!enabled_ || check_admin(who).is_ok()) return {};

@@ -6,6 +6,7 @@ export interface Session {
   user?: string;
   admin?: boolean;
   has_leader?: boolean;
+  writable?: boolean;
 }
 export interface KeyGroup {
   key?: string;

@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type KeyGroup, type KeyList, useCall } from "./api";
-import { Breadcrumbs, Card, Empty, Loaded, type PageProps, Pager, Search } from "./components";
+import { Breadcrumbs, badge, Card, Empty, Loaded, type PageProps, Pager, Search } from "./components";
 import { ChangeDialog } from "./edit";
 import { fromBase64, keyText, leaseId, plural, size } from "./format";
 import { KeyDetails } from "./key_details";
@@ -50,9 +50,13 @@ export function KeysPage({ params, session }: PageProps): VNode {
       <Card
         title={<Breadcrumbs prefix={prefix} href={(to) => link("keys", { prefix: to })} />}
         actions={
-          <button type="button" onClick={() => setCreating(true)}>
-            New key
-          </button>
+          session.writable ? (
+            <button type="button" onClick={() => setCreating(true)}>
+              New key
+            </button>
+          ) : (
+            badge("read-only")
+          )
         }
       >
         <Search label="Key name contains…" value={search} href={(text) => link("keys", { prefix, lease, search: text })} />
