@@ -1,5 +1,5 @@
 # ./dev test fresh: runs the README's quickstart, or a plain CMake installation, on a minimal Debian without caches.
-# It tests the commit HEAD, not the working tree.
+# It tests the commit HEAD, not the working tree. Only ./dev nightly adds a compiler cache.
 
 # shellcheck source=../../tools/dev/debian.sh
 . "$root/tools/dev/debian.sh"
@@ -18,6 +18,15 @@ remove_fresh_machine() {
   if [ -n "${FAIRLEAD_KEEP:-}" ]; then note "kept $machine"; else rm -rf --one-file-system "$machine"; fi
 }
 
+# compiler_cache UID: prints the directory that is the machine's /ccache. The nightly run would otherwise compile the same sources
+# eight times. A hit needs the same compiler and headers, so it cannot hide a missing package.
+compiler_cache() {
+  local directory=${CCACHE_DIR:-$HOME/.cache/ccache}
+  [ "$1" = 0 ] || directory=$cache_dir/ccache-$1
+  [ -n "${FAIRLEAD_NIGHTLY:-}" ] || directory=$machine/ccache-$1
+  mkdir -p "$machine/ccache" "$directory" && chown "$1" "$directory" && echo "$directory"
+}
+
 # fresh_case NAME UID SCRIPT: runs SCRIPT in /src. Its mounts and processes disappear when it exits.
 fresh_case() {
   local name=$1 user=$2 script=$3 home=/root begin=$SECONDS code=0
@@ -28,8 +37,10 @@ fresh_case() {
     mount -t proc proc "$0/proc"
     mount --rbind /dev "$0/dev"
     mount --rbind /sys "$0/sys"
-    exec "$@"' "$machine" chroot --userspec="$user:$user" "$machine" \
-    env -i -C /src HOME="$home" PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+    mount --bind "$1" "$0/ccache"
+    shift
+    exec "$@"' "$machine" "$(compiler_cache "$user")" chroot --userspec="$user:$user" "$machine" \
+    env -i -C /src HOME="$home" CCACHE_DIR=/ccache PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
     bash -ec "$script; exit" || code=$?
   case_result $code "$name ($((SECONDS - begin)) s)"
