@@ -146,8 +146,8 @@ Result<S3Store::Outcome> S3Store::send_checked(const Call& call) {
   return outcome;
 }
 
-// Sends the request that creates an object of size `bytes`, without overwriting an existing one.
-Status S3Store::write_once(const Call& call, uint64_t bytes) {
+// Sends the request that creates an object with this SHA-256, without overwriting an existing one.
+Status S3Store::write_once(const Call& call, const std::string& sha256) {
   Call guarded = call;
   if (supports_if_none_match_) guarded.headers["if-none-match"] = "*";
   ASSIGN_OR_RETURN(const Outcome outcome, send_with_retries(guarded));
@@ -162,13 +162,16 @@ Status S3Store::write_once(const Call& call, uint64_t bytes) {
   }
   if (supports_if_none_match_ && s3_not_implemented(outcome.reply.status, outcome.reply.body)) {
     supports_if_none_match_ = false;
-    return write_once(call, bytes);
+    return write_once(call, sha256);
   }
   Status error = error_of(outcome.reply);
   // An interrupted attempt may have succeeded, in which case the retry conflicts with its object.
   if (outcome.retried && (error.code() == Code::kAlreadyExists || error.code() == Code::kNotFound)) {
-    ASSIGN_OR_RETURN(const std::optional<Object> existing, find(call.name));
-    if (existing && existing->bytes == bytes) return {};
+    NullSink discard;
+    HashingSink existing(discard);
+    const Status read = get(call.name, existing);
+    if (read.is_ok() && existing.sha256() == sha256) return {};
+    if (!read.is_ok() && read.code() != Code::kNotFound) return read;
   }
   return error;
 }
@@ -248,6 +251,7 @@ class S3Upload : public Sink {
   }
 
   Status write(std::string_view bytes) override {
+    sha_.add(bytes);
     while (!bytes.empty()) {
       if (part_.size() == part_bytes_) RETURN_IF_ERROR(send_part());
       const size_t count = std::min<uint64_t>(bytes.size(), part_bytes_ - part_.size());
@@ -258,9 +262,10 @@ class S3Upload : public Sink {
   }
 
   Status finish() override {
+    const std::string sha256 = encode_hex(sha_.digest());
     if (id_.empty())
       return store_.write_once({.method = "PUT", .name = name_, .headers = store_.encryption_headers(), .body = part_},
-                               part_.size());
+                               sha256);
     RETURN_IF_ERROR(send_part());
     pugi::xml_document xml;
     pugi::xml_node root = xml.append_child("CompleteMultipartUpload");
@@ -274,7 +279,7 @@ class S3Upload : public Sink {
     root.print(list, "", pugi::format_raw);
     RETURN_IF_ERROR(store_.write_once(
         {.method = "POST", .name = name_, .query = "uploadId=" + id_, .body = list.view(), .long_running = true},
-        bytes_));
+        sha256));
     id_.clear();
     return {};
   }
@@ -298,7 +303,6 @@ class S3Upload : public Sink {
     ASSIGN_OR_RETURN(const S3Store::Outcome sent,
                      store_.send_checked({.method = "PUT", .name = name_, .query = query, .body = part_}));
     tags_.push_back(sent.reply.header("etag"));
-    bytes_ += part_.size();
     part_.clear();
     return {};
   }
@@ -309,7 +313,7 @@ class S3Upload : public Sink {
   std::string id_;  // the URL-encoded upload ID; empty before the first part
   std::vector<std::string> tags_;
   std::string part_;
-  uint64_t bytes_ = 0;  // the total size of the parts sent
+  Sha256 sha_;
 };
 
 Result<std::unique_ptr<Sink>> S3Store::put(const std::string& name) {

@@ -70,7 +70,7 @@ class S3Store : public Store {
   Status error_of(const http::Response& reply) const;
   // `token` is the continuation token; it is updated for the next page.
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
-  Status write_once(const Call& call, uint64_t bytes);  // creates an object of size `bytes`; never overwrites one
+  Status write_once(const Call& call, const std::string& sha256);
 
   S3Settings settings_;
   std::string bucket_;

@@ -68,6 +68,7 @@ class ScriptedBucket {
       while (!request.ends_with("\r\n\r\n") && read(client, &byte, 1) == 1) request += byte;
       const std::string text = i < replies.size() ? replies[i] : reply("403 Forbidden", "");
       send(client, text.data(), text.size(), MSG_NOSIGNAL);
+      while (read(client, &byte, 1) == 1) request += byte;  // An unread body would reset the connection.
       close(client);
     }
   }
@@ -111,6 +112,19 @@ TEST(S3Find, NeedsNoToken) {
   const auto found = ScriptedBucket({truncated_page("a", "")}).store().find("a");
   ASSERT_TRUE(found.is_ok());
   EXPECT_TRUE(found->has_value());
+}
+
+TEST(S3Put, ARetryAcceptsOnlyItsOwnObject) {
+  for (const std::string stored : {"mine", "ours"}) {
+    const ScriptedBucket bucket({page("b"), reply("503 Slow Down", ""),
+                                 reply("412 Precondition Failed", "<Error><Code>PreconditionFailed</Code></Error>"),
+                                 range("0-3/4", stored)});
+    S3Store store = bucket.store();
+    const auto upload = store.put("a");
+    ASSERT_TRUE(upload.is_ok());
+    ASSERT_TRUE((*upload)->write("mine").is_ok());
+    EXPECT_EQ((*upload)->finish().code(), stored == "mine" ? Code::kOk : Code::kAlreadyExists);
+  }
 }
 
 TEST(S3Get, RefusesAnEmptyRange) {
