@@ -50,7 +50,7 @@ def check_restored(cluster: KubeCluster, writes: list[Write]) -> None:
     """Asserts that the cluster has exactly the writes up to the snapshot, and that resumed watches get a compaction error."""
     restored = cluster.namespace.get("flr", cluster.body()["status"]["lastRestore"]["name"])["status"]["snapshot"]
     found = wait_for("the Service to route to a member", lambda: call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=10))
-    there = {unb64(one["key"]): (unb64(one["value"]), int(one["mod_revision"])) for one in found["kvs"]}
+    there = {unb64(one["key"]): (unb64(one.get("value", "")), int(one["mod_revision"])) for one in found["kvs"]}
     saved = [write for write in writes if write.revision <= restored["revision"]]
     assert saved, "the snapshot is from before the load"
     wrong = [write.key for write in saved if there.get(write.key) != (write.value, write.revision)]
