@@ -1,5 +1,7 @@
 """Clients that write, read, watch and hold a lease while members restart, and record the responses."""
 
+import base64
+import hashlib
 import http.client
 import itertools
 import json
@@ -18,10 +20,16 @@ LEASE_SECONDS = 120
 ERRORS = (OSError, CallError, http.client.HTTPException, ValueError)
 
 
+def summary(encoded: str) -> str:
+    """Decodes a value. A large one, which may be binary, is replaced with its hash, as in e2e/writer/watch.go."""
+    value = base64.b64decode(encoded)
+    return hashlib.sha256(value).hexdigest() if len(value) > 1024 else value.decode()
+
+
 def event_of(message: Json) -> Event:
     kv = message["kv"]
     deleted = message.get("type") == "DELETE"
-    return Event(int(kv["mod_revision"]), unb64(kv["key"]), None if deleted else unb64(kv.get("value", "")),
+    return Event(int(kv["mod_revision"]), unb64(kv["key"]), None if deleted else summary(kv.get("value", "")),
                  int(message.get("prev_kv", {}).get("mod_revision", 0)))
 
 

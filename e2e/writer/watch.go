@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,14 @@ type event struct {
 	Key      string  `json:"key"`
 	Value    *string `json:"value"`  // null for a deletion
 	Before   int64   `json:"before"` // revision of the previous value, or 0 if there was none
+}
+
+// summary replaces a large value, which may be binary, with its hash. It matches summary() in e2e/upgrade/load.py.
+func summary(value []byte) string {
+	if len(value) > 1024 {
+		return fmt.Sprintf("%x", sha256.Sum256(value))
+	}
+	return string(value)
 }
 
 // watch logs the events of all keys, starting at the first revision. The client library reconnects if a member fails.
@@ -46,7 +55,7 @@ func follow(stop context.Context, client *clientv3.Client, next int64, out *json
 		for _, e := range answer.Events {
 			line := event{Revision: e.Kv.ModRevision, Key: string(e.Kv.Key)}
 			if e.Type == clientv3.EventTypePut {
-				value := string(e.Kv.Value)
+				value := summary(e.Kv.Value)
 				line.Value = &value
 			}
 			if e.PrevKv != nil {
