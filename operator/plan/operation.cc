@@ -123,7 +123,7 @@ void add_member(Round& r) {
   if (op.replaces.empty() && !is_still_needed(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return cancel_addition(
         r, "ScaledDown",
-        "spec.replicas was changed back to " + std::to_string(r.journal.target.replicas) + ": no new member is needed");
+        "the new member is no longer needed: spec.replicas is " + std::to_string(r.journal.target.replicas));
   }
   if (const Failure f = failure_of(r.o, m); !f.reason.empty()) return cancel_addition(r, f.reason, f.text);
   const Endpoint* e = find_endpoint(r.o, m.name);
