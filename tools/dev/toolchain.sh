@@ -60,7 +60,8 @@ use_conda_environment() {
   [ "$(id -u)" != 0 ] || prefix=${FAIRLEAD_CACHE:-/var/cache/fairlead}
   prefix+=/env-$host_arch-$(sha256sum <"$root/tools/dev/environment.yml" | cut -c 1-12)
   [ -e "$prefix/complete" ] || locked "$prefix" create_conda_environment "$prefix"
-  export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix CXX=$prefix/bin/c++
+  # Under the name c++, ccache does not recognize this gcc, and shares nothing that uses a precompiled header between checkouts.
+  export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix CXX=$prefix/bin/g++
   [ -d /usr/share/zoneinfo ] || export TZDIR=$prefix/share/zoneinfo
   # This Node.js does not trust the system's CAs, which a proxy or mirror may need.
   local bundle=/etc/ssl/certs/ca-certificates.crt
