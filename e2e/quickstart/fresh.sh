@@ -29,7 +29,7 @@ compiler_cache() {
 
 # fresh_case NAME UID SCRIPT: runs SCRIPT in /src. Its mounts and processes disappear when it exits.
 fresh_case() {
-  local name=$1 user=$2 script=$3 home=/root begin=$SECONDS code=0
+  local name=$1 user=$2 script=$3 home=/root begin=$SECONDS code=0 language=${FAIRLEAD_NIGHTLY:+${LANG:-}} # ccache hashes LANG
   [ "$user" = 0 ] || home=/tmp
   # unshare ignores SIGTERM. timeout passes it on to the whole process group.
   quietly "$name" "$log_dir/${name//[^a-z0-9]/-}.log" timeout --kill-after=2 2h unshare --mount --pid --kill-child sh -ec '
@@ -41,7 +41,7 @@ fresh_case() {
     shift
     exec "$@"' "$machine" "$(compiler_cache "$user")" chroot --userspec="$user:$user" "$machine" \
     env -i -C /src HOME="$home" CCACHE_DIR=/ccache PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-    ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
+    ${language:+"LANG=$language"} ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
     bash -ec "$script; exit" || code=$?
   case_result $code "$name ($((SECONDS - begin)) s)"
 }
