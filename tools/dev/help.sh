@@ -66,7 +66,7 @@ verb_help() {
                         rules broken on purpose (separate build)                            12 min after a build
       --sanitize asan   unit tests and simulator seeds under ASan and UBSan                 60 min, 20 min
       --sanitize tsan   multithreaded tests and three real members under TSan               60 min, 10 min
-  nightly [PART ...]    run all suites, including those too slow for every change           6 h
+  nightly [PART ...]    run all suites, including those too slow for every change           13 h
   sim [--seeds N] [--first-seed S] [--seconds S] [--jobs J]
                         run N random simulator seeds (default 200)                          1 min
       --seed S [--trace]
