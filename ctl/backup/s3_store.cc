@@ -169,7 +169,7 @@ Status S3Store::write_once(const Call& call, const std::string& sha256) {
   if (outcome.retried && (error.code() == Code::kAlreadyExists || error.code() == Code::kNotFound)) {
     NullSink discard;
     HashingSink existing(discard);
-    const Status read = get(call.name, existing);
+    Status read = get(call.name, existing);
     if (read.is_ok() && existing.sha256() == sha256) return {};
     if (!read.is_ok() && read.code() != Code::kNotFound) return read;
   }

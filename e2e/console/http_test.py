@@ -50,7 +50,8 @@ def test_a_certificate_is_a_user_unless_a_proxy_presents_it(work, pki):
     member = Member(work, tls=tls, flags=tls.client_auth_flags()).start()
     put_all(member, {"/app/a": b"", "/private/b": b""})
     enable_auth(member)
-    assert rpc(member, "fairleadpb.Diagnostics/Session").json() == {"member": "default", "user": "app", "has_leader": True, "writable": True}
+    session = rpc(member, "fairleadpb.Diagnostics/Session").json()
+    assert session == {"member": "default", "user": "app", "has_leader": True, "writable": True}
     assert rpc(member, "fairleadpb.Diagnostics/Activity").status == 403
     overview = rpc(member, "fairleadpb.Diagnostics/Overview").text
     assert "data_bytes" not in overview and "2 keys" not in overview and "certificate expires" in overview
