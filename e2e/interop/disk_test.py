@@ -88,13 +88,25 @@ def test_filled_by_writes(member_on_disk, size, value_size):
     assert start(member).get("after") == "1"
 
 
+def take_free_space(directory):
+    output = f"of={directory / 'foreign'}"
+    assert "No space left" in run("dd", "if=/dev/zero", output, "bs=1M", "oflag=append", "conv=notrunc", code=1).stderr
+
+
 @contextlib.contextmanager
 def filled(directory):
     """Fills all remaining space with a file for the duration of the block."""
-    path = directory / "foreign"
-    assert "No space left" in run("dd", "if=/dev/zero", f"of={path}", "bs=1M", code=1).stderr
+    take_free_space(directory)
     yield
-    os.remove(path)
+    os.remove(directory / "foreign")
+
+
+def wait_for_a_rejected_write(member, directory):
+    """Keeps a filled disk full meanwhile, because the member may free enough space by shrinking its log."""
+    def rejected():
+        take_free_space(directory)
+        return "space exceeded" in put_error(member)
+    wait_for("a rejected write", rejected, 30)
 
 
 def test_a_disarm_measures_the_disk_again(member_on_disk):
@@ -105,6 +117,7 @@ def test_a_disarm_measures_the_disk_again(member_on_disk):
 
     with filled(member.data):
         fill(member, 100_000, 100 * MIB)  # The log runs out of space before the next measurement.
+        take_free_space(member.data)
         disarm()
         assert "space exceeded" in put_error(member)
     disarm()
@@ -117,7 +130,7 @@ def test_filled_by_another_program(member_on_disk):
     for i in range(100):
         member.put(f"k{i}", os.urandom(100_000))
     with filled(member.data):
-        wait_for("a rejected write", lambda: "space exceeded" in put_error(member), 30)
+        wait_for_a_rejected_write(member, member.data)
         delete(member, "k", 50)  # Reads and requests that free space still work.
         response = member.call("kv/range", {"key": b64("k60")})
         assert response["count"] == "1"
@@ -152,7 +165,7 @@ def test_full_wal_disk(tmpfs, member_on_disk):
         if put_error(member, f"k{i % 10}", os.urandom(1_000_000)):
             assert_recovers(member)  # Writes can outpace checkpoints.
     with filled(wal_disk):
-        wait_for("a rejected write", lambda: "space exceeded" in put_error(member), 30)
+        wait_for_a_rejected_write(member, wal_disk)
         delete(member, "x", 300)
         assert member.running()
     assert_recovers(member)
