@@ -13,7 +13,8 @@ namespace fairlead::node {
 namespace {
 
 constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between identical rejection warnings
-constexpr io::Nanos kDuplicateTimeout = 6 * io::kSecond;  // longer than it takes to detect a dead connection
+// The longest time after a process has died at which its successor can still be told that it is running.
+constexpr io::Nanos kDuplicateTimeout = peer::kRecentPing + peer::kHandshakeTimeout;
 
 }  // namespace
 
@@ -171,8 +172,12 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
                                    " has already been bootstrapped: it previously used another data directory, so it "
                                    "cannot rejoin without its Raft log; remove it and add it again as a new member"};
   // The connected process keeps its place for as long as it responds.
-  if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun))
-    return {Refusal::kOldStart, "another process of member " + hex(remote.from.value) + " is running and connected"};
+  if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun)) {
+    const std::string other = "another process of member " + hex(remote.from.value);
+    // kOldStart eventually stops the new process, so it needs evidence that the connected one is alive.
+    if (replica_.transport->responsive(remote.from)) return {Refusal::kOldStart, other + " is running and connected"};
+    return {Refusal::kUnknown, "the connection to " + other + " has not timed out yet"};
+  }
   const state::History local = histories_.history();
   std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "server/io/sim/disk_copy.h"
@@ -106,6 +107,12 @@ class OldCopies : public ::testing::Test {
         if (!cluster.running(m) || !cluster.node(m).published() || !cluster.node(m).has_leader()) return false;
       return true;
     });
+  }
+  // Returns the members in the order of their IDs. Of two members, the one with the lower ID dials.
+  std::vector<size_t> by_id() {
+    std::vector<size_t> members = {0, 1, 2};
+    std::ranges::sort(members, {}, [&](size_t m) { return cluster.node(m).member_id(); });
+    return members;
   }
   // Copies the data of the stopped member, and then restarts it.
   io::sim::DiskCopy copy(size_t member) {
@@ -223,14 +230,26 @@ TEST_F(OldCopies, ExitIfTheOriginalIsRunning) {
 }
 
 TEST_F(OldCopies, ExitPromptlyEvenIfTheyWaitToBeDialed) {
-  size_t highest = 0;
-  for (size_t m : {1, 2})
-    if (cluster.node(m).member_id() > cluster.node(highest).member_id()) highest = m;
-  io::sim::DiskCopy clone = copy(highest);
+  io::sim::DiskCopy clone = copy(by_id().back());
   ASSERT_TRUE(serve({0, 1, 2}));
   restore_copy(3, clone);
   cluster.start(3);
   EXPECT_TRUE(cluster.wait([&] { return !cluster.fatal(3).empty(); }, 7500 * io::kMillisecond));
+}
+
+// A peer that was paused has not noticed that the earlier process is gone, however long ago it ended.
+TEST_F(OldCopies, AreNotSuspectedByAPausedPeer) {
+  const size_t lowest = by_id()[0], paused = by_id()[1];
+  // The member moves to another address, so nothing resets the connections of its earlier process.
+  cluster.isolate(lowest, true);
+  cluster.kill(lowest);
+  restore_copy(3, io::sim::copy_files(cluster.world().disk(cluster.host(lowest))));
+  cluster.start(3);
+  cluster.run_for(kSecond);
+  cluster.world().pause(cluster.host(paused), 3 * kSecond);
+  cluster.run_for(20 * kSecond);
+  ASSERT_EQ(cluster.fatal(3), "");
+  EXPECT_TRUE(serve({3, paused}));
 }
 
 // The copy connected while the original was briefly down. The original then replaces it.

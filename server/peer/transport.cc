@@ -27,6 +27,7 @@ struct Transport::Peer final : ChannelHandler {
   std::string told_error;     // in the log, since the last connection
   io::Nanos told_at = 0;
   io::Nanos dialed_at = 0;
+  io::Nanos alive_at = 0;     // when the last answered ping was sent
   io::Nanos awake_since = 0;  // the end of this process's last pause
   PeerStats stats;            // of ended channels; the live one's bytes are added when asked
 
@@ -49,6 +50,7 @@ struct Transport::Peer final : ChannelHandler {
     if (type == kFramePong) {
       if (head.size() == 8) {
         io::Nanos sent = load_fixed<int64_t>(head.data());
+        alive_at = sent;
         stats.round_trip_seconds.observe(static_cast<double>(transport.world_.loop->now() - sent) / 1e9);
       }
       return;
@@ -63,7 +65,11 @@ struct Transport::Peer final : ChannelHandler {
     if (FAILPOINT_FIRED(raftDropHeartbeat)) return;  // every message, as etcd's of this name does
     transport.callbacks_.on_message(std::move(*message));
   }
-  void on_refused(Channel&, const Verdict& verdict) override { transport.callbacks_.on_refused(id, verdict); }
+  void on_refused(Channel&, const Verdict& verdict) override {
+    // This process was paused before it read the verdict, so the other process may be gone by now.
+    if (verdict.refusal == Refusal::kOldStart && transport.world_.loop->now() - dialed_at >= kHandshakeTimeout) return;
+    transport.callbacks_.on_refused(id, verdict);
+  }
   void on_closed(Channel& c, const Status& why) override {
     if (&c != channel.get()) return;
     bool was_connected = c.established();
@@ -255,6 +261,10 @@ bool Transport::connected(MemberId id) const {
 std::optional<io::Nanos> Transport::connected_since(MemberId id) const {
   if (!connected(id)) return std::nullopt;
   return peers_.at(id)->stats.connected_at;
+}
+
+bool Transport::responsive(MemberId id) const {
+  return connected(id) && world_.loop->now() - peers_.at(id)->alive_at < kRecentPing;
 }
 
 std::vector<MemberId> Transport::peers() const {

@@ -32,6 +32,7 @@ constexpr io::Nanos kRedialMax = 500 * io::kMillisecond;
 constexpr io::Nanos kAcceptPatience = 3 * io::kSecond;
 constexpr io::Nanos kPingInterval = 1 * io::kSecond;
 constexpr io::Nanos kSilenceMax = 4 * io::kSecond;  // then a connection counts as dead, pings and all
+constexpr io::Nanos kRecentPing = 2 * kPingInterval;  // see Transport::responsive()
 constexpr size_t kRemotesMax = 16;
 
 struct PeerStats {
@@ -79,7 +80,10 @@ class Transport {
   void flush();
   bool connected(MemberId id) const;
   std::optional<io::Nanos> connected_since(MemberId id) const;  // loop time; nothing while it is not
-  std::vector<MemberId> peers() const;                          // by rising id
+  // Returns whether the connected process has answered a recent ping. Unlike connected(), this is false when the
+  // process has died without closing its connection, even if this member was paused and has just read its last frames.
+  bool responsive(MemberId id) const;
+  std::vector<MemberId> peers() const;  // by rising id
   std::map<MemberId, PeerStats> stats() const;
 
   // A connection of its own for a snapshot to `to`; null if its address is not known. The handler also judges.

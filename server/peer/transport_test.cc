@@ -219,6 +219,20 @@ TEST_F(TransportTest, WhyAPeerCannotBeReachedIsSaidOnce) {
   EXPECT_EQ(std::count_if(sim_.log_lines().begin(), sim_.log_lines().end(), tells), 1);
 }
 
+TEST_F(TransportTest, ADuplicateRefusalThatIsReadAfterAPauseIsIgnored) {
+  int refusals = 10;  // after a pause, the simulator runs timers and I/O in random order
+  m(2).judge = [&](const Hello&) {
+    if (refusals == 0) return Verdict{};
+    --refusals;
+    sim_.pause(0, 2 * kHandshakeTimeout);
+    return Verdict{Refusal::kOldStart, "because"};
+  };
+  know(1, 2);
+  sim_.run_for(30 * kHandshakeTimeout);
+  EXPECT_TRUE(connected(1, 2));
+  EXPECT_FALSE(m(1).has("refused"));
+}
+
 TEST_F(TransportTest, AnotherMembersAddressIsRefused) {
   // Member 1 believes that member 3 lives where member 2 does.
   in(1, [&] { m(1).transport->set_peer(MemberId(3), {address_of(2)}); });

@@ -46,6 +46,7 @@ TEST(DiscoveryRun, OneClusterAndNoSilentHang) {
 TEST(DiscoveryRun, SeedsThatOnceFoundSomething) {
   EXPECT_EQ(run_discovery_seed(11).failure, "") << "two crashes before the first batch left the log without a segment";
   EXPECT_EQ(run_discovery_seed(1065).failure, "") << "after a killed first start the directory's name was never synced";
+  EXPECT_EQ(run_discovery_seed(212847632).failure, "") << "a paused peer reported a restarted member as a duplicate";
 }
 
 TEST(DiscoveryRun, ASeedRunsTheSameTwice) {
