@@ -75,7 +75,7 @@ def test_many_idle_clusters_cost_few_requests():
                          "spec": {"replicas": 1, "storage": {"size": "1Gi"}}})
         wait_for("all clusters to be ready", lambda: sum(is_true(one, "Ready") for one in here.all("flc")) == count, CLUSTER_TIMEOUT * 3)
         note(f"{count} clusters are ready after {time.monotonic() - begin:.0f} s; the operator has {_operator_mib():.0f} MiB")
-        time.sleep(90)  # the last changes settle
+        time.sleep(330)  # A member writes a checkpoint five minutes after its start, which changes status.dbSize once.
         before = _requests()
         assert before > count, "the requests are not counted"
         time.sleep(60)
