@@ -69,7 +69,7 @@ Status Archiver::collect_recorders() {
       if (slot == &current_) unusable_ = recorder->dir();
     } else {
       session_.env.log("another archiver has changed " + store_->url(recorder->dir()) + "; waiting until it stops");
-      rival_.emplace();
+      rival_ = Rival();
     }
   }
   return {};
