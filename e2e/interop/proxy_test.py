@@ -66,11 +66,12 @@ def test_transactions_and_leases(work, backend, kind):
     ctl(proxy.address, "put", f"{kind}/t", "1")
     txn = ctl(proxy.address, "txn", input=f'value("{kind}/t") = "1"\n\nput {kind}/t 2\nget {kind}/t\n\nget {kind}/none\n\n').stdout
     assert txn.split() == ["SUCCESS", "OK", f"{kind}/t", "2"], txn
-    lease = ctl(proxy.address, "lease", "grant", "600").stdout.split()[1]
+    # etcd's proxy can drop the first keep-alive response. The next one follows after TTL/3, which must be less than TIMEOUT.
+    lease = ctl(proxy.address, "lease", "grant", "120").stdout.split()[1]
     ctl(proxy.address, "put", f"{kind}/leased", "1", "--lease", lease)
     assert f"attached keys([{kind}/leased])" in ctl(proxy.address, "lease", "timetolive", lease, "--keys").stdout
     assert lease in ctl(proxy.address, "lease", "list").stdout
-    assert "TTL(600)" in ctl(proxy.address, "lease", "keep-alive", lease, "--once").stdout
+    assert "TTL(120)" in ctl(proxy.address, "lease", "keep-alive", lease, "--once").stdout
     ctl(proxy.address, "lease", "revoke", lease)
     assert ctl(proxy.address, "get", f"{kind}/leased").stdout == ""
     revision = json.loads(ctl(proxy.address, "get", "x", "-w=json").stdout)["header"]["revision"]
