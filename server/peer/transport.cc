@@ -65,10 +65,10 @@ struct Transport::Peer final : ChannelHandler {
     if (FAILPOINT_FIRED(raftDropHeartbeat)) return;  // every message, as etcd's of this name does
     transport.callbacks_.on_message(std::move(*message));
   }
-  void on_refused(Channel&, const Verdict& verdict) override {
-    // This process was paused before it read the verdict, so the other process may be gone by now.
-    if (verdict.refusal == Refusal::kOldStart && transport.world_.loop->now() - dialed_at >= kHandshakeTimeout) return;
-    transport.callbacks_.on_refused(id, verdict);
+  void on_refused(Channel&, const peer::Verdict& reply) override {
+    // This process was paused before it read the reply, so the other process may be gone by now.
+    if (reply.refusal == Refusal::kOldStart && transport.world_.loop->now() - dialed_at >= kHandshakeTimeout) return;
+    transport.callbacks_.on_refused(id, reply);
   }
   void on_closed(Channel& c, const Status& why) override {
     if (&c != channel.get()) return;

@@ -222,10 +222,10 @@ TEST_F(TransportTest, WhyAPeerCannotBeReachedIsSaidOnce) {
 TEST_F(TransportTest, ADuplicateRefusalThatIsReadAfterAPauseIsIgnored) {
   int refusals = 10;  // after a pause, the simulator runs timers and I/O in random order
   m(2).judge = [&](const Hello&) {
-    if (refusals == 0) return Verdict{};
+    if (refusals == 0) return peer::Verdict{};
     --refusals;
     sim_.pause(0, 2 * kHandshakeTimeout);
-    return Verdict{Refusal::kOldStart, "because"};
+    return peer::Verdict{Refusal::kOldStart, "because"};
   };
   know(1, 2);
   sim_.run_for(30 * kHandshakeTimeout);
