@@ -16,6 +16,11 @@ class RealDisk : public ::testing::TestWithParam<io::LogIo> {
     std::string pattern = (std::filesystem::temp_directory_path() / "fairlead_store_XXXXXX").string();
     ASSERT_NE(mkdtemp(pattern.data()), nullptr);
     dir_ = pattern;
+    restart();
+  }
+  // Joins the worker threads, as the end of a process does. One of them may still be removing a file.
+  void restart() {
+    world_ = nullptr;
     io::RealWorld::Options options;
     options.log_io = GetParam();
     options.logger.level = io::LogLevel::kError;
@@ -28,7 +33,7 @@ class RealDisk : public ::testing::TestWithParam<io::LogIo> {
     std::filesystem::remove_all(dir_);
   }
   void run_until(const std::function<bool()>& condition) {
-    for (int i = 0; i < 10000 && !condition(); ++i) world_->loop().run_turn(10 * io::kMillisecond);
+    for (int i = 0; i < 10000 && !condition() && !HasFailure(); ++i) world_->loop().run_turn(10 * io::kMillisecond);
     ASSERT_TRUE(condition()) << "did not happen";
   }
   Result<Store::Opened> open() {
@@ -51,6 +56,8 @@ TEST_P(RealDisk, KeepsLogAndStateOverStarts) {
   uint64_t entries = 0;
   mvcc::Position last;
   for (int start = 0; start < 4; ++start) {
+    if (start > 0) restart();
+    ASSERT_NE(world_, nullptr);
     auto opened = open();
     ASSERT_TRUE(opened.is_ok()) << opened.status().to_string();
     EXPECT_EQ(opened->first_start, start == 0);
@@ -58,8 +65,8 @@ TEST_P(RealDisk, KeepsLogAndStateOverStarts) {
     auto& store = *opened->store;
     EXPECT_EQ(log.last_index().value, entries);
     WriteSeq durable;
-    Status fatal;
-    log.set_callbacks([&](WriteSeq upto) { durable = upto; }, [&](Status s) { fatal = s; });
+    log.set_callbacks([&](WriteSeq upto) { durable = upto; },
+                      [](const Status& s) { ADD_FAILURE() << s.to_string(); });
     WriteSeq seq;
     for (int i = 0; i < 300; ++i) {
       raft::Entry e{Term{1}, Index{++entries}, raft::EntryType::kNormal, Bytes::take(std::string(20000, 'v'))};
@@ -67,7 +74,6 @@ TEST_P(RealDisk, KeepsLogAndStateOverStarts) {
       if (i % 10 == 0) run_until([&] { return durable == seq; });
     }
     run_until([&] { return durable == seq; });
-    EXPECT_TRUE(fatal.is_ok());
     bool read = false;  // the oldest are only on disk
     log.read(log.first_index(), log.last_index() + 1, 1 << 20, [&](Result<Log::Entries> r) {
       ASSERT_TRUE(r.is_ok()) << r.status().to_string();
