@@ -153,6 +153,14 @@ bool is_learner_error(const grpc::Status& status) { return is_etcd_error(status,
 
 bool is_role_error(const grpc::Status& status) { return status.error_message().starts_with("fairlead: this cluster "); }
 
+// The token has expired, permissions have changed, or authentication was enabled. The reason for a canceled watch has
+// the same texts after a prefix.
+bool is_token_error(const grpc::Status& status) {
+  const std::string text = status.error_message();
+  return text.ends_with("etcdserver: invalid auth token") || text.ends_with("etcdserver: user name is empty") ||
+         text.ends_with("etcdserver: revision of auth store is old");
+}
+
 // When etcd shuts down, it ends the streams of its TLS port without a status.
 bool is_transient(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE || status.error_message() == "No status received" ||
@@ -435,6 +443,8 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
       context.AddMetadata("client-api-version", kClientApiVersion);
     context.set_deadline(wall_time(fail_over ? std::min(until, Clock::now() + attempt_limit) : until));
     grpc::Status status = call(channel, &context);
+    // An etcd member rejects a token until it has applied the login, so the next call goes to the token's issuer.
+    if (status.ok() && !policy.with_token) next_ = static_cast<size_t>(at);
     if (status.ok()) return status;
     if (!policy.idempotent) note_unknown_outcome(status, endpoint);
     if (Clock::now() >= until) return status;
@@ -464,13 +474,8 @@ std::string Client::token() const {
   return options_.token.empty() ? token_ : options_.token;
 }
 
-// The token has expired, permissions have changed, or authentication was enabled. The reason for a canceled watch has
-// the same texts after a prefix.
 bool Client::needs_new_token(const grpc::Status& status) const {
-  const std::string text = status.error_message();
-  return !options_.user.empty() &&
-         (text.ends_with("etcdserver: invalid auth token") || text.ends_with("etcdserver: user name is empty") ||
-          text.ends_with("etcdserver: revision of auth store is old"));
+  return !options_.user.empty() && is_token_error(status);
 }
 
 grpc::Status Client::authenticate(Deadline until) {

@@ -68,8 +68,9 @@ std::string short_error(const grpc::Status& status);
 bool is_unknown_name(const grpc::Status& status);  // the host has no address
 bool is_connection_failure(const grpc::Status& status);
 bool is_learner_error(const grpc::Status& status);
-bool is_role_error(const grpc::Status& status);  // The cluster is a standby or demoted, and did not apply the request.
-bool is_transient(const grpc::Status& status);  // a timeout, or an unavailable member
+bool is_role_error(const grpc::Status& status);   // The cluster is a standby or demoted, and did not apply the request.
+bool is_token_error(const grpc::Status& status);  // A new login may help.
+bool is_transient(const grpc::Status& status);    // a timeout, or an unavailable member
 
 // A channel to one endpoint, with TLS as the options and the endpoint's scheme say. With `own_connection` it shares no
 // connection with other channels of this process.
