@@ -61,16 +61,28 @@ class Surveyor {
   }
 
  private:
+  // If the member rejects the token, logs in at that member and repeats the call once. The token may have expired, and
+  // an etcd member does not accept it until it has applied the login.
   template <typename Service, typename Request, typename Reply>
   grpc::Status ask(const std::string& endpoint,
                    grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
                    const Request& request, Reply* reply, int64_t nanos_max) {
+    std::string token = current_token();
+    grpc::Status status = send<Service>(endpoint, method, request, reply, nanos_max, token);
+    if (token.empty() || options_.user.empty() || !is_token_error(status)) return status;
+    status = log_in(endpoint, token);
+    return status.ok() ? send<Service>(endpoint, method, request, reply, nanos_max, token) : status;
+  }
+  template <typename Service, typename Request, typename Reply>
+  grpc::Status send(const std::string& endpoint,
+                    grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
+                    const Request& request, Reply* reply, int64_t nanos_max, const std::string& token) {
     grpc::ClientContext context;
     // Then a member that knows no leader says so at once, instead of waiting for one until the deadline.
     if (needs_leader(request)) context.AddMetadata("hasleader", "true");
     // Fails at once where nothing listens, and says why; waits where nothing answers.
     context.set_deadline(std::chrono::system_clock::now() + std::chrono::nanoseconds(nanos_max));
-    if (!token_.empty()) context.AddMetadata("token", token_);
+    if (!token.empty()) context.AddMetadata("token", token);
     return (*Service::NewStub(channel_to(endpoint)).*method)(&context, request, reply);
   }
   std::shared_ptr<grpc::Channel> channel_to(const std::string& endpoint) {
@@ -101,19 +113,31 @@ class Surveyor {
   void log_in_somewhere() {
     if (!options_.token.empty()) token_ = options_.token;
     if (options_.user.empty() || !token_.empty()) return;
-    pb::AuthenticateRequest request;
-    request.set_name(options_.user);
-    request.set_password(options_.password);
     std::vector<std::pair<std::string, bool>> tried;
     for (const std::string& endpoint : options_.endpoints) tried.emplace_back(endpoint, false);
     for_all_at_once(tried, [&](auto& one) { one.second = connects(one.first); });
     for (const auto& [endpoint, connected] : tried) {
       if (!connected) continue;
-      pb::AuthenticateResponse reply;
-      grpc::Status status = ask<pb::Auth>(endpoint, &pb::Auth::Stub::Authenticate, request, &reply, long_nanos());
-      if (status.ok()) token_ = reply.token();
-      if (status.ok() || is_etcd_error(status, "authentication is not enabled")) return;
+      if (std::string token; log_in(endpoint, token).ok()) return;
     }
+  }
+
+  // Sets `token`, which later calls use too. It is empty if authentication is disabled.
+  grpc::Status log_in(const std::string& endpoint, std::string& token) {
+    pb::AuthenticateRequest request;
+    request.set_name(options_.user);
+    request.set_password(options_.password);
+    pb::AuthenticateResponse reply;
+    grpc::Status status = send<pb::Auth>(endpoint, &pb::Auth::Stub::Authenticate, request, &reply, long_nanos(), "");
+    if (!status.ok() && !is_etcd_error(status, "authentication is not enabled")) return status;
+    const std::lock_guard lock(mutex_);
+    token_ = token = reply.token();
+    return {};
+  }
+
+  std::string current_token() {
+    const std::lock_guard lock(mutex_);
+    return token_;
   }
 
   void ask_status(MemberView& v, const std::string& endpoint) {
@@ -295,7 +319,7 @@ class Surveyor {
   const ClientOptions& options_;
   const SurveyOptions& what_;
   std::string& token_;
-  std::mutex mutex_;  // guards what the threads share: the next, and the survey's alarms
+  std::mutex mutex_;  // Guards the token, the channels and the survey's alarms.
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
   Survey survey_;
 };

@@ -14,7 +14,7 @@ struct SurveyOptions {
   // Replaces the members' client URLs (--metrics-urls). The metric etcd_server_id identifies each member.
   std::vector<std::string> metrics_urls;
 };
-// `token`: filled by the first survey that logs in, so that later ones need not.
+// `token` carries the login from one survey to the next, and is replaced when a member rejects it.
 Survey take_survey(const ClientOptions& options, const SurveyOptions& what, std::string& token);
 
 }  // namespace fairlead::ctl

@@ -294,6 +294,41 @@ def test_who_asks(member):
     assert "noKeys" not in top_once(member, f"--user={root}")
 
 
+def test_top_logs_in_again(work, member):
+    password = secrets.token_hex(8)
+    root = f"--user=root:{password}"
+    for line in f"user add root:{password}", "user grant-role root root", "auth enable":
+        ctl(member, *line.split())
+    top = Process(work / "top.log", CTL, "--endpoints", member.url, root, "top", "--interval=300ms", "-w", "json").spawn()
+    top.wait_for_log(r"^\{")
+    member.ctl(root, "user", "passwd", "root", "--interactive=false", input=password + "\n")  # revokes the token
+    top.wait_for_log(r"^\{", len(top.lines()) + 3)
+    view = top.records()[-1]
+    assert [m["answers"] for m in view["members"]] == [True] and "noKeys" not in view, view
+
+
+def test_a_token_that_only_its_issuer_accepts(work):
+    """An etcd member rejects a token until it has applied the login. Different signing keys make that state last."""
+    cluster = Cluster(work, program=programs.etcd(), flags=["--bcrypt-cost=4"])
+    for member in cluster:
+        key = work / f"{member.name}.key"
+        key.write_text(secrets.token_hex(32))
+        member.spawn(f"--auth-token=jwt,priv-key={key},sign-method=HS256")
+    cluster.start()
+    password = secrets.token_hex(8)
+    root = f"--user=root:{password}"
+    for line in f"user add root:{password}", "role add root", "user grant-role root root":
+        ctl(cluster, *line.split())
+    for member in cluster:
+        ctl(member, root, "auth", "enable")
+    for _ in range(10):
+        ctl(cluster, root, "put", "key", "value")
+        assert ctl(cluster, root, "get", "--stream", "key").stdout == "key\nvalue\n"
+    Process(work / "watch.log", CTL, *cluster.client_flags(), root, "watch", "--rev=1", "key").spawn().wait_for_log("^value$")
+    code, found, out = status(cluster, root)
+    assert (code, found) == (0, []), out
+
+
 def test_an_etcd(work):
     cluster = Cluster(work, program=programs.etcd()).start()
     for i in range(5):
