@@ -63,7 +63,7 @@ verb_help() {
       memory [--short] [NAME]
                         members in control groups of 256 and 512 MiB; needs root            10 min; short 1 min
       matrix            the operator's complete crash matrix, and each of its safety
-                        rules broken on purpose (separate build)                            12 min after a build
+                        rules broken on purpose (separate build)                            80 min after a build
       --sanitize asan   unit tests and simulator seeds under ASan and UBSan                 60 min, 20 min
       --sanitize tsan   multithreaded tests and three real members under TSan               60 min, 10 min
   nightly [PART ...]    run all suites, including those too slow for every change           13 h
