@@ -9,8 +9,7 @@ namespace {
 
 // Older etcd releases do not translate the auth errors of the Maintenance service.
 bool needs_login(const grpc::Status& status) {
-  return status.error_message().starts_with("auth: ") || is_etcd_error(status, "invalid auth token") ||
-         is_etcd_error(status, "user name is empty") || is_etcd_error(status, "revision of auth store is old") ||
+  return status.error_message().starts_with("auth: ") || is_token_error(status) ||
          is_etcd_error(status, "user name not found") || is_etcd_error(status, "permission denied");
 }
 
