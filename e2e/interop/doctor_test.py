@@ -45,7 +45,12 @@ def status(target, *words):
 
 
 def doctor(target, *words):
-    return report(target, "doctor", "--sample=0s", *words)
+    """A new member is healthy once it reaches the leader, which can be before the other followers connect to it."""
+    def connected():
+        result = report(target, "doctor", "--sample=0s", *words)
+        return None if any(finding.startswith("fail peers") for finding in result[1]) else result
+
+    return wait_for("all peers to connect", connected)
 
 
 def expect(target, wanted, verbs=(status, doctor)):
