@@ -1,8 +1,7 @@
-# ./dev fmt: clang-format over our C++ sources.
-
-cpp_sources() { git -C "$root" ls-files -co --exclude-standard -- '*.h' '*.cc'; }
+# ./dev fmt: formats the C++ and Python files that the linters cover.
 
 verb_fmt() {
-  (cd "$root" && cpp_sources | xargs -r clang-format -i)
-  say "Formatted $(cpp_sources | wc -l) files"
+  [ $# = 0 ] || fail "./dev fmt takes no arguments"
+  setup_lint
+  "$lint_python" -B "$root/tools/tidy/formatting.py" --write || fail "a file could not be formatted" "the reason is above"
 }

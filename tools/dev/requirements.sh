@@ -20,7 +20,7 @@ declare -gA requirement_groups=(
     libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libpugixml-dev libgtest-dev libbenchmark-dev"
   [cross]="@build g++-${cross_cpu/_/-}-linux-gnu qemu-user"
   [sanitizers]="@build clang$clang_suffix libclang-rt$clang_suffix-dev llvm$clang_suffix"
-  [linters]="@build git clang-format clang-tidy-22 shellcheck python3-venv"
+  [linters]="@build git clang-format-22 clang-tidy-22 shellcheck python3-venv"
   [package]="@build dpkg-dev binutils"
   [package_test]="+root @package @kubernetes apache2-utils debootstrap dnsmasq-base etcd-client man-db podman skopeo"
   [e2e]="@build +go iproute2 jq procps netbase python3-yaml"
@@ -56,7 +56,7 @@ requirements_of() {
       ;;
     'e2e smoke --prebuilt ') echo +root +conda @kubernetes ;;
     'e2e smoke '* | 'e2e kube up '*) echo +root @kubernetes ;;
-    'fmt '*) echo +clone clang-format ;;
+    'fmt '*) echo +history clang-format-22 python3-venv ;;
     'fuzz '*) echo @sanitizers ;;
     'image --dockerfile ') echo +root @build buildah debootstrap ;;
     'nightly '*) nightly_requirements "${@:2}" ;;

@@ -1,10 +1,8 @@
 # ./dev tidy: checks layering, file and class sizes, vocabulary, and that raft, mvcc and plan do no I/O. It also lints
-# new files and warns about formatting.
+# new files and checks their formatting.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
-# shellcheck source=fmt.sh
-. "$root/tools/dev/fmt.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
@@ -32,7 +30,7 @@ check_purity() {
 # check_with SCRIPT TITLE: runs a script of tools/tidy, whose last line is a summary.
 check_with() {
   local log=$log_dir/$1.log
-  if python3 -B "$root/tools/tidy/$1.py" >"$log" 2>&1; then
+  if "$lint_python" -B "$root/tools/tidy/$1.py" >"$log" 2>&1; then
     case_passed "$2 ($(tail -n 1 "$log"))"
   else
     sed 's/^/   | /' "$log" >&2
@@ -76,15 +74,6 @@ check_console() {
   case_result $code "Biome and TypeScript"
 }
 
-# Formatting differences are only a warning.
-warn_format() {
-  local file count=0
-  while read -r file; do
-    clang-format --dry-run --Werror "$root/$file" >/dev/null 2>&1 || count=$((count + 1))
-  done < <(cpp_sources)
-  [ $count = 0 ] || note "warning: $count of $(cpp_sources | wc -l) source files need ./dev fmt"
-}
-
 verb_tidy() {
   setup_lint
   say "Tidy"
@@ -94,13 +83,13 @@ verb_tidy() {
   check_with flags "every flag has a test"
   check_with rules "every rule of the API has a test"
   check_with words "vocabulary"
+  check_with formatting "formatting"
   check_purity "raft, mvcc" server/raft server/mvcc base
   check_purity plan operator/plan base
   check_scripts
   check_console
   check_new_files
-  pytest_job tidy-tests tools/tidy
+  pytest_job tidy-tests "LINT_PYTHON=$lint_python" tools/tidy
   run_jobs 1
-  warn_format
   print_score
 }
