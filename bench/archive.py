@@ -1,4 +1,5 @@
 """Measures the cost of a continuous backup for the leader, the writes that a crash loses, and the speed and memory of a replay."""
+
 import argparse
 import json
 import re
@@ -20,8 +21,9 @@ CTL = harness.programs.FAIRLEADCTL
 @contextmanager
 def archiving(cluster: Cluster, store: Path) -> Iterator[harness.Process]:
     """The archiver reads from the leader, which is the worst case."""
-    process = harness.Process(store.with_suffix(".log"), CTL, "snapshot", "archive", f"--to={store}",
-                              f"--endpoints={cluster.leader_endpoint()}")
+    process = harness.Process(
+        store.with_suffix(".log"), CTL, "snapshot", "archive", f"--to={store}", f"--endpoints={cluster.leader_endpoint()}"
+    )
     with process.spawn():
         process.wait_for_log("archiving changes to", seconds=600)
         yield process
@@ -86,9 +88,11 @@ def replay_and_loss(cluster: Cluster, store: Path, rate: float, seconds: float) 
             process.kill()
     for revision, duration, kib in restores:
         print(f"replayed {revision - first:,.0f} revisions in {duration:.1f} s with {kib >> 10} MiB")
-    return [("seconds of writes lost in a crash", [end - acknowledged[restore(store)[0]]], 10),
-            ("maximum write rate over replay rate", [rate * duration / (revision - first) for revision, duration, _ in restores], 1 / 3),
-            ("memory for three times the changes, as a ratio", [restores[1][2] / restores[0][2]], 1.5)]
+    return [
+        ("seconds of writes lost in a crash", [end - acknowledged[restore(store)[0]]], 10),
+        ("maximum write rate over replay rate", [rate * duration / (revision - first) for revision, duration, _ in restores], 1 / 3),
+        ("memory for three times the changes, as a ratio", [restores[1][2] / restores[0][2]], 1.5),
+    ]
 
 
 def main() -> int:
@@ -102,8 +106,13 @@ def main() -> int:
         rate = load(cluster, "put", "--seconds", 3)["rate"]
         print(f"the maximum rate is {rate:,.0f} puts/s; the cost is measured at half of it", flush=True)
         ratios = [cost(cluster, Path(work), rate / 2, args.seconds) for _ in range(args.rounds)]
-        return print_rows([("leader CPU, as a ratio", [cpu for cpu, _ in ratios], 1.1), ("p99, as a ratio", [p for _, p in ratios], 1.2),
-                           *replay_and_loss(cluster, Path(work, "store"), rate, args.seconds / 2)])
+        return print_rows(
+            [
+                ("leader CPU, as a ratio", [cpu for cpu, _ in ratios], 1.1),
+                ("p99, as a ratio", [p for _, p in ratios], 1.2),
+                *replay_and_loss(cluster, Path(work, "store"), rate, args.seconds / 2),
+            ]
+        )
 
 
 if __name__ == "__main__":

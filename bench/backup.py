@@ -7,6 +7,7 @@ Busy loops of the lowest priority in the place of the backup show what any use o
 most of the delay, because the host serves the disk with the same processors.
 
 Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl), the program zstd, and eight times --mib of disk."""
+
 import argparse
 import base64
 import concurrent.futures
@@ -92,8 +93,10 @@ def plain_copy(source: Path, target: Path) -> None:
 
 def busy_loops() -> None:
     """Runs a busy loop on each CPU that a backup would use: one for the sending member and one for fairleadctl."""
-    loops = [subprocess.Popen(["chrt", "--idle", "0", "timeout", "3", "sh", "-c", "while :; do :; done"])
-             for _ in range(min(2, len(os.sched_getaffinity(0))))]
+    loops = [
+        subprocess.Popen(["chrt", "--idle", "0", "timeout", "3", "sh", "-c", "while :; do :; done"])
+        for _ in range(min(2, len(os.sched_getaffinity(0))))
+    ]
     for loop in loops:
         loop.wait()
 
@@ -115,14 +118,18 @@ def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], ap
         def placed() -> None:
             os.sched_setaffinity(0, backup_cpus)  # applies to this thread and its children
             work()
+
         return p99_ms_during(leader, placed)
 
     os.sched_setaffinity(0, other_cpus)
     quiet, control, busy = p99_ms(lambda: time.sleep(3)), p99_ms(busy_loops), p99_ms(save)
     os.sched_setaffinity(0, every)
     where = "shared processors" if apart is None else f"backup on processor {apart}"
-    print(f"{where}: leader's p99 {busy:.2f} ms, quiet {quiet:.2f} ms: {busy / quiet:.2f} times (goal: 2);"
-          f" beside busy loops {control / quiet:.2f} times", flush=True)
+    print(
+        f"{where}: leader's p99 {busy:.2f} ms, quiet {quiet:.2f} ms: {busy / quiet:.2f} times (goal: 2);"
+        f" beside busy loops {control / quiet:.2f} times",
+        flush=True,
+    )
 
 
 def measure_backup(work: Path, mib: int, rounds: int) -> None:
@@ -151,16 +158,34 @@ def measure_backup(work: Path, mib: int, rounds: int) -> None:
 def measure_restore(work: Path) -> None:
     cluster = Cluster(CONTENDER, 1, work, CTL)
     member = cluster.members[0]
-    restore = seconds_of(lambda: run(
-        "restore", work / "store", "--data-dir", member.directory / "data", "--name", member.name, "--initial-cluster", cluster.initial,
-        "--initial-advertise-peer-urls", f"http://127.0.0.1:{member.peer_port}", "--bump-revision", 10**9, "--mark-compacted",
-        "--initial-cluster-token", "bench", "--result-file", work / "result"))
+    restore = seconds_of(
+        lambda: run(
+            "restore",
+            work / "store",
+            "--data-dir",
+            member.directory / "data",
+            "--name",
+            member.name,
+            "--initial-cluster",
+            cluster.initial,
+            "--initial-advertise-peer-urls",
+            f"http://127.0.0.1:{member.peer_port}",
+            "--bump-revision",
+            10**9,
+            "--mark-compacted",
+            "--initial-cluster-token",
+            "bench",
+            "--result-file",
+            work / "result",
+        )
+    )
     begin = time.monotonic()
     with cluster:
         print(f"restore {restore:.2f} s, then {time.monotonic() - begin:.2f} s until its member leads")
     result = json.loads((work / "result").read_text())
-    print(f"{result['restored']['keys']} keys, snapshot {result['snapshot']['bytes'] >> 20} MiB, "
-          f"stored {result['object']['bytes'] >> 20} MiB")
+    print(
+        f"{result['restored']['keys']} keys, snapshot {result['snapshot']['bytes'] >> 20} MiB, stored {result['object']['bytes'] >> 20} MiB"
+    )
 
 
 def main() -> None:

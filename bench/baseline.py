@@ -1,4 +1,5 @@
 """Compares the current server with an earlier commit, round by round. Lower is better for every figure."""
+
 import dataclasses
 import statistics
 from typing import Any
@@ -56,13 +57,26 @@ def results(comparisons: list[Comparison]) -> list[tuple[bool, str]]:
 def section(comparisons: list[Comparison], commit: str) -> list[str]:
     if not comparisons:
         return []
-    rows = [[c.text, show(statistics.median(c.today), c.column), show(statistics.median(c.before), c.column), f"{c.ratio:.3f}", c.spread,
-             c.result if c.result == "pass" else f"**{c.result}**"] for c in comparisons]
+    rows = [
+        [
+            c.text,
+            show(statistics.median(c.today), c.column),
+            show(statistics.median(c.before), c.column),
+            f"{c.ratio:.3f}",
+            c.spread,
+            c.result if c.result == "pass" else f"**{c.result}**",
+        ]
+        for c in comparisons
+    ]
     mean = statistics.geometric_mean(c.ratio for c in comparisons)
-    return [f"## Against the baseline, {commit}", "",
-            "Except in the memory test both servers run at the same time on one CPU, and both load generators on another. So the "
-            "figures here differ from those above. "
-            f"Each round gives a ratio, today's figure divided by the baseline's. Their median may be at most {RATIO_MAX}. Above that, "
-            "a figure is *worse* if each of several rounds is above it, and else *unclear*. CPU is in microseconds, latency in "
-            f"milliseconds. The geometric mean of all ratios is {mean:.3f}.", "",
-            markdown_table(["figure", US, BASELINE, "ratio", "rounds", ""], rows)]
+    return [
+        f"## Against the baseline, {commit}",
+        "",
+        "Except in the memory test both servers run at the same time on one CPU, and both load generators on another. So the "
+        "figures here differ from those above. "
+        f"Each round gives a ratio, today's figure divided by the baseline's. Their median may be at most {RATIO_MAX}. Above that, "
+        "a figure is *worse* if each of several rounds is above it, and else *unclear*. CPU is in microseconds, latency in "
+        f"milliseconds. The geometric mean of all ratios is {mean:.3f}.",
+        "",
+        markdown_table(["figure", US, BASELINE, "ratio", "rounds", ""], rows),
+    ]

@@ -1,4 +1,5 @@
 """The benchmark `bounds`: loads that must not stall a member's event loop or multiply its memory. It does not run etcd."""
+
 import base64
 import concurrent.futures
 import contextlib
@@ -22,7 +23,7 @@ Figures = dict[str, float]
 
 WAIT_SECONDS = 60
 ALL_KEYS = dict.fromkeys(("key", "range_end"), base64.b64encode(b"\0").decode())
-ALL_KEYS_GRPC = b"\0\0\0\0\x06" b"\x0a\x01\0" b"\x12\x01\0"  # the same RangeRequest with gRPC's length prefix
+ALL_KEYS_GRPC = b"\0\0\0\0\x06\x0a\x01\0\x12\x01\0"  # the same RangeRequest with gRPC's length prefix
 WATCHERS = "etcd_debugging_mvcc_watcher_total"
 EVENTS = "etcd_debugging_mvcc_events_total"
 GATEWAY_WATCHERS = 100
@@ -117,8 +118,24 @@ class Bounds:
         watchers = 100_000
         with self.cluster(1) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
             member = cluster.members[0]
-            load = pool.submit(self.load, "watch-bursts", cluster, member.endpoint, "--watchers", watchers, "--streams", 1000,
-                               "--in-flight", puts_at_once, "--value-bytes", 16, "--seconds", 3.5, "--warmup", 0)
+            load = pool.submit(
+                self.load,
+                "watch-bursts",
+                cluster,
+                member.endpoint,
+                "--watchers",
+                watchers,
+                "--streams",
+                1000,
+                "--in-flight",
+                puts_at_once,
+                "--value-bytes",
+                16,
+                "--seconds",
+                3.5,
+                "--warmup",
+                0,
+            )
             wait_for("the watchers", lambda: load.done() or member.metric(WATCHERS) == watchers)
             with iterations.longest([member]) as figures:
                 time.sleep(2)
@@ -160,8 +177,24 @@ class Bounds:
 
             def read(_: int) -> bool:
                 """False if the reader had to wait all the time, or was refused."""
-                done = subprocess.run(["curl", "-sS", "--noproxy", "*", "--limit-rate", "1M", "--max-time", "4", "--data-binary", "@-",
-                                       *curl_flags, f"http://{member.endpoint}{path}"], input=request, capture_output=True)
+                done = subprocess.run(
+                    [
+                        "curl",
+                        "-sS",
+                        "--noproxy",
+                        "*",
+                        "--limit-rate",
+                        "1M",
+                        "--max-time",
+                        "4",
+                        "--data-binary",
+                        "@-",
+                        *curl_flags,
+                        f"http://{member.endpoint}{path}",
+                    ],
+                    input=request,
+                    capture_output=True,
+                )
                 if done.returncode not in (0, CURL_TIMED_OUT):
                     raise BenchError(f"a slow reader: {done.stderr.decode().strip()}")
                 return len(done.stdout) > 10_000
@@ -172,8 +205,17 @@ class Bounds:
 
     def snapshot(self) -> Figures:
         # With a small value cache, most of the memory is the index.
-        with self.cluster(3, "--fairlead-value-cache", "8MiB", "--fairlead-checkpoint-tail", "8MiB", "--fairlead-log-segment", "8MiB",
-                          "--snapshot-catchup-entries", "1") as cluster:
+        with self.cluster(
+            3,
+            "--fairlead-value-cache",
+            "8MiB",
+            "--fairlead-checkpoint-tail",
+            "8MiB",
+            "--fairlead-log-segment",
+            "8MiB",
+            "--snapshot-catchup-entries",
+            "1",
+        ) as cluster:
             self.load("fill", cluster, cluster.leader_endpoint(), "--keys", 1_000_000, "--value-bytes", 16, "--timeout", 300)
             leader, follower = leader_and_follower(cluster)
             checkpoint(cluster)
@@ -195,8 +237,9 @@ SCENARIOS: dict[str, Callable[[Bounds], Figures]] = {
     "bounds-fan-out-32": lambda bounds: bounds.fan_out(32),
     "bounds-compaction": Bounds.compaction,
     "bounds-gateway": Bounds.gateway,
-    "bounds-slow-grpc": lambda bounds: bounds.slow_readers("/etcdserverpb.KV/Range", ALL_KEYS_GRPC, "--http2-prior-knowledge",
-                                                           "-H", "content-type: application/grpc", "-H", "te: trailers"),
+    "bounds-slow-grpc": lambda bounds: bounds.slow_readers(
+        "/etcdserverpb.KV/Range", ALL_KEYS_GRPC, "--http2-prior-knowledge", "-H", "content-type: application/grpc", "-H", "te: trailers"
+    ),
     "bounds-slow-json": lambda bounds: bounds.slow_readers("/v3/kv/range", json.dumps(ALL_KEYS).encode()),
     "bounds-snapshot": Bounds.snapshot,
 }

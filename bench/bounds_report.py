@@ -1,4 +1,5 @@
 """The report's section on the part `bounds`."""
+
 from figures import BASELINE, US, markdown_table, show
 
 Medians = dict[str, dict[str, dict[str, float]]]  # by scenario, contender and column
@@ -13,9 +14,14 @@ ITERATIONS = {
 MEMORY = {"rss_before_bytes": "resident before", "rss_peak_bytes": "resident at the peak"}
 READERS = {**MEMORY, "readers_served": "readers that got data within 4 s"}
 OTHERS = {
-    "bounds-gateway": ("100 watchers through the JSON gateway, 64 puts in flight",
-                       {"rate_alone": "puts/s without them", "rate_watched": "puts/s with them",
-                        "events_sent_percent": "% of the events sent when the puts end"}),
+    "bounds-gateway": (
+        "100 watchers through the JSON gateway, 64 puts in flight",
+        {
+            "rate_alone": "puts/s without them",
+            "rate_watched": "puts/s with them",
+            "events_sent_percent": "% of the events sent when the puts end",
+        },
+    ),
     "bounds-slow-grpc": ("six slow readers of 100 MB over gRPC, memory limit 64 MiB", READERS),
     "bounds-slow-json": ("six slow readers of 100 MB as JSON, memory limit 64 MiB", READERS),
     "bounds-snapshot": ("a follower with 1,000,000 keys installs a snapshot", MEMORY),
@@ -37,17 +43,32 @@ def section(table: Medians) -> list[str]:
     def cells(name: str, column: str) -> list[str]:
         return [show(table[name].get(c, {}).get(column), column) for c in contenders]
 
-    iterations = [[text, *cells(name, "iteration_cpu_ms"), *cells(name, "iteration_metric_ms"),
-                   "pass" if iteration_ms(table[name][US]) <= ITERATION_MS_MAX else "**fail**"]
-                  for name, text in ITERATIONS.items() if US in table.get(name, {})]
-    others = [["" if number else text, figure, *cells(name, column)]
-              for name, (text, columns) in OTHERS.items() if name in table for number, (column, figure) in enumerate(columns.items())]
+    iterations = [
+        [
+            text,
+            *cells(name, "iteration_cpu_ms"),
+            *cells(name, "iteration_metric_ms"),
+            "pass" if iteration_ms(table[name][US]) <= ITERATION_MS_MAX else "**fail**",
+        ]
+        for name, text in ITERATIONS.items()
+        if US in table.get(name, {})
+    ]
+    others = [
+        ["" if number else text, figure, *cells(name, column)]
+        for name, (text, columns) in OTHERS.items()
+        if name in table
+        for number, (column, figure) in enumerate(columns.items())
+    ]
     lines = []
     if iterations:
         head = ["longest iteration, ms", *(f"{c}, {kind}" for kind in ("CPU", "metric") for c in contenders), f"at most {ITERATION_MS_MAX}"]
-        lines += ["CPU is the event loop thread's time from one `epoll_wait` to the next, sampled by perf every 0.2 ms. The metric, "
-                  "`fairlead_turn_longest_seconds`, is wall-clock time of only a part of an iteration. The limit applies to CPU, "
-                  "or to the metric where perf cannot trace.", "", markdown_table(head, iterations)]
+        lines += [
+            "CPU is the event loop thread's time from one `epoll_wait` to the next, sampled by perf every 0.2 ms. The metric, "
+            "`fairlead_turn_longest_seconds`, is wall-clock time of only a part of an iteration. The limit applies to CPU, "
+            "or to the metric where perf cannot trace.",
+            "",
+            markdown_table(head, iterations),
+        ]
     if others:
         lines.append(markdown_table(["load", "figure", *contenders], others))
     return ["## Bounds", "", *lines] if lines else []

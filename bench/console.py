@@ -1,4 +1,5 @@
 """Measures the web console's size, the load time of its pages, and the effect of ten open consoles on the latency of puts."""
+
 import argparse
 import itertools
 import subprocess
@@ -13,8 +14,14 @@ from replication import Row, load, new_cluster, print_rows
 from browser import Browser  # isort: skip (cluster.py extends the import path)
 
 # Each view, and a text that appears once its data has loaded.
-VIEWS = {"overview": "3 of 3", "keys?prefix=/bench/": "Next page", "keys?search=missing": "No matching keys", "usage": "Revisions",
-         "leases": "Remaining time", "access": "No users"}
+VIEWS = {
+    "overview": "3 of 3",
+    "keys?prefix=/bench/": "Next page",
+    "keys?search=missing": "No matching keys",
+    "usage": "Revisions",
+    "leases": "Remaining time",
+    "access": "No users",
+}
 
 
 def page_rows(work: Path, url: str, rounds: int) -> list[Row]:
@@ -28,8 +35,10 @@ def page_rows(work: Path, url: str, rounds: int) -> list[Row]:
                 browser.wait_for_text(text)
                 seconds.append(browser.evaluate("performance.now()") / 1000)
             rows.append((f"seconds until {view} is usable", seconds, 1))
-    size = sum(len(harness.request("GET", f"{url}/ui/{name}", headers={"Accept-Encoding": "gzip"}).check().body)
-               for name in ("", "main.js", "style.css", "icon.svg"))
+    size = sum(
+        len(harness.request("GET", f"{url}/ui/{name}", headers={"Accept-Encoding": "gzip"}).check().body)
+        for name in ("", "main.js", "style.css", "icon.svg")
+    )
     return [("compressed size in kB", [size / 1000], 200), *rows]
 
 
@@ -68,8 +77,12 @@ def main() -> int:
     args = parser.parse_args()
     if min(args.rounds, args.seconds) < 1 or args.keys < 1000:
         parser.error("--keys must be at least 1000, and the other numbers at least 1")
-    with (tempfile.TemporaryDirectory(prefix="bench-console-", dir=harness.ROOT / "build") as work,
-          tempfile.TemporaryDirectory() as profile, new_cluster(work, "measured") as cluster, new_cluster(work, "control") as control):
+    with (
+        tempfile.TemporaryDirectory(prefix="bench-console-", dir=harness.ROOT / "build") as work,
+        tempfile.TemporaryDirectory() as profile,
+        new_cluster(work, "measured") as cluster,
+        new_cluster(work, "control") as control,
+    ):
         urls = [fill(cluster, args.keys), fill(control, 1000)]
         rows = page_rows(Path(profile), urls[0], args.rounds)
         ratios = latency_ratios(Path(profile), cluster, urls, args.rounds, args.seconds)

@@ -3,6 +3,7 @@
 The speed of a shared machine changes by tens of percent from one second to the next, so runs that take turns cannot show a
 difference of 3 %. In a duet both servers share one CPU and both load generators another, and every disturbance hits both.
 """
+
 import os
 import threading
 from collections.abc import Callable, Iterator, Sequence

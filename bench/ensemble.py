@@ -1,4 +1,5 @@
 """Three servers of Debian's ZooKeeper as plain processes, on the loopback alone."""
+
 import re
 import shutil
 import socket
@@ -29,8 +30,9 @@ class Server:
         (directory / "myid").write_text(f"{number}\n")
         (directory / "zoo.cfg").write_text(f"{SETTINGS}dataDir={directory}\nclientPort={port}\n{servers}")
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen(["java", HEAP, "-cp", JAR, MAIN, directory / "zoo.cfg"],
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=directory)
+            self.process = subprocess.Popen(
+                ["java", HEAP, "-cp", JAR, MAIN, directory / "zoo.cfg"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=directory
+            )
 
     def state(self) -> dict[str, str]:
         """Returns the response to `mntr`, which is empty while the server is not serving."""
@@ -57,8 +59,11 @@ class Ensemble:
         try:
             for i in range(3):
                 self.servers.append(Server(i + 1, self.directory / f"m{i + 1}", ports[i], servers))
-            wait_for("a leader of ZooKeeper", lambda: sorted(server.state().get("server_state", "") for server in self.servers)
-                     == ["follower", "follower", "leader"], READY_SECONDS)
+            wait_for(
+                "a leader of ZooKeeper",
+                lambda: sorted(server.state().get("server_state", "") for server in self.servers) == ["follower", "follower", "leader"],
+                READY_SECONDS,
+            )
         except BaseException:
             self.__exit__()
             raise

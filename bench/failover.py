@@ -1,4 +1,5 @@
 """The part `failover`: the longest time without an acknowledged write when the leader's process is killed."""
+
 import time
 from collections.abc import Sequence
 

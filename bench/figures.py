@@ -1,4 +1,5 @@
 """Measured rows, their median and spread over the rounds, and how the report prints them."""
+
 import statistics
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -54,8 +55,9 @@ def unit_of(column: str) -> str:
     return "µs" if column == CPU else "ms" if column.endswith("_ms") else ""
 
 
-def spread(values: Sequence[float], column: str = "", unit: str = "",
-           center: Callable[[Sequence[float]], float] = statistics.median) -> str:
+def spread(
+    values: Sequence[float], column: str = "", unit: str = "", center: Callable[[Sequence[float]], float] = statistics.median
+) -> str:
     """Prints the median and, if there are several rounds, the minimum and maximum."""
     if not values:
         return "-"

@@ -1,4 +1,5 @@
 """The parts `memory` and `large`: memory, disk space and restart time with many keys."""
+
 import contextlib
 import pathlib
 import shutil
@@ -31,11 +32,17 @@ def memory(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None
     for fill in range(options.fills):
         with runner.clusters(contenders, 1) as clusters:
             flags = ("--keys", options.memory_keys, "--timeout", 600)
-            record("load", options.settle_seconds,
-                   {c: {"rate": runner.load("fill", c, c.endpoints, *flags)["rate"]} for c in in_turn(clusters, fill)})
+            record(
+                "load",
+                options.settle_seconds,
+                {c: {"rate": runner.load("fill", c, c.endpoints, *flags)["rate"]} for c in in_turn(clusters, fill)},
+            )
             for number in range(fill, rounds, options.fills):
-                record("restart", options.settle_seconds / 4,
-                       {c: {"restart_seconds": runner.restart_seconds(c.members[0])} for c in in_turn(clusters, number)})
+                record(
+                    "restart",
+                    options.settle_seconds / 4,
+                    {c: {"restart_seconds": runner.restart_seconds(c.members[0])} for c in in_turn(clusters, number)},
+                )
 
 
 def check_free_disk(directory: pathlib.Path, program: str, logical_bytes: int) -> None:
@@ -79,10 +86,17 @@ def large(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
         for _ in range(rounds):
             record_peak(member)
             record(restart_seconds=runner.restart_seconds(member))
-            read, put = (runner.load(mode, cluster, member.endpoint, *data, "--seconds", options.seconds, "--warmup", options.warmup)
-                         for mode in ("read", "put"))
-            record(read_rate=read["rate"], read_p99_ms=read["p99_ms"], put_rate=put["rate"], put_p99_ms=put["p99_ms"],
-                   errors=read["errors"] + put["errors"])
+            read, put = (
+                runner.load(mode, cluster, member.endpoint, *data, "--seconds", options.seconds, "--warmup", options.warmup)
+                for mode in ("read", "put")
+            )
+            record(
+                read_rate=read["rate"],
+                read_p99_ms=read["p99_ms"],
+                put_rate=put["rate"],
+                put_p99_ms=put["p99_ms"],
+                errors=read["errors"] + put["errors"],
+            )
 
         learner = stack.enter_context(Member("learner", second["program"], cluster.directory / "learner"))
         learner.initial_cluster = f"{cluster.initial},{learner.name}={learner.peer_url}"

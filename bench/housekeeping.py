@@ -1,4 +1,5 @@
 """The part `housekeeping`: the latency of puts at a fixed rate while three members do background work."""
+
 import contextlib
 import math
 import os
@@ -69,8 +70,9 @@ class Housekeeping:
         return row
 
     def burst(self, puts: int, *flags: object) -> None:
-        row = self.runner.load("paced", self.cluster, self.leader.endpoint, "--put-rate", puts * 100, "--seconds", 0.01, "--warmup", 0,
-                               *flags)
+        row = self.runner.load(
+            "paced", self.cluster, self.leader.endpoint, "--put-rate", puts * 100, "--seconds", 0.01, "--warmup", 0, *flags
+        )
         if row["errors"]:
             raise BenchError(f"a put failed: {row['first_error']}")
 
@@ -85,9 +87,30 @@ class Housekeeping:
 
     def save(self) -> Row:
         def download() -> None:
-            done = subprocess.run(["curl", "-sS", "--noproxy", "*", "--max-time", "300", "--http2-prior-knowledge", "--data-binary", "@-",
-                                   "-H", "content-type: application/grpc", "-H", "te: trailers", "-o", os.devnull, "-w", "%{size_download}",
-                                   f"{self.leader.url}/etcdserverpb.Maintenance/Snapshot"], input=bytes(5), capture_output=True)
+            done = subprocess.run(
+                [
+                    "curl",
+                    "-sS",
+                    "--noproxy",
+                    "*",
+                    "--max-time",
+                    "300",
+                    "--http2-prior-knowledge",
+                    "--data-binary",
+                    "@-",
+                    "-H",
+                    "content-type: application/grpc",
+                    "-H",
+                    "te: trailers",
+                    "-o",
+                    os.devnull,
+                    "-w",
+                    "%{size_download}",
+                    f"{self.leader.url}/etcdserverpb.Maintenance/Snapshot",
+                ],
+                input=bytes(5),
+                capture_output=True,
+            )
             if done.returncode != 0 or int(done.stdout) < self.keys * VALUE_BYTES:
                 raise BenchError(f"the snapshot ended after {done.stdout.decode()} bytes: {done.stderr.decode()}")
 

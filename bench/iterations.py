@@ -5,6 +5,7 @@ perf samples the loop's thread at a fixed period instead, and an iteration is th
 whole iteration, with a program of any commit. Reading a clock would not do on a virtual machine: it runs on while the host has the
 processor, whereas such a pause gives one sample.
 """
+
 import collections
 import contextlib
 import functools

@@ -4,6 +4,7 @@ A complete run with the default settings writes kubernetes.json and kubernetes.m
 build/bench/kubernetes. Parts that are not run keep their earlier results in that directory.
 The exit code is 1 if a target of a measured part is missed, except with --quick.
 """
+
 import argparse
 import contextlib
 import datetime
@@ -39,9 +40,16 @@ def alternate(contenders: list[Contender], loads: list[str], args: argparse.Name
         for load in loads:
             for number in range(args.rounds + 1):  # Round 0 is the warm-up.
                 for store in stores if number % 2 else reversed(stores):
-                    row = store.run("kubernetes" if load == "fixed" else "kubernetes-saturate", [s for s in stores if s is not store],
-                                    nodes=args.nodes, seconds=args.seconds, cycle=args.seconds, warmup=0, pods_max=min(args.pods_max, 5000),
-                                    objects_max=max(args.nodes, int(args.seconds + 4) * 1000))
+                    row = store.run(
+                        "kubernetes" if load == "fixed" else "kubernetes-saturate",
+                        [s for s in stores if s is not store],
+                        nodes=args.nodes,
+                        seconds=args.seconds,
+                        cycle=args.seconds,
+                        warmup=0,
+                        pods_max=min(args.pods_max, 5000),
+                        objects_max=max(args.nodes, int(args.seconds + 4) * 1000),
+                    )
                     if row["failure"]:
                         raise BenchError(f"{store.name}: {row['failure']}")
                     if number > 0:
@@ -66,11 +74,14 @@ def measure_nodes(contenders: list[Contender], args: argparse.Namespace) -> Row:
         nodes = args.nodes * 2 // 5 if contender.name == report.ETCD else args.nodes * 2
         with temporary_store(contender, args.dir, GENERATOR) as store:
             while nodes and len(trials) < args.trials:
-                trial = store.run("kubernetes-trial", nodes=nodes, cycle=args.cycle, seconds=3 * args.cycle, warmup=args.cycle / 5,
-                                  pods_max=args.pods_max)
+                trial = store.run(
+                    "kubernetes-trial", nodes=nodes, cycle=args.cycle, seconds=3 * args.cycle, warmup=args.cycle / 5, pods_max=args.pods_max
+                )
                 trials.append(trial)
-                say(f"{contender.name}, {nodes:,} nodes: {search.failure(trial) or 'sustained'} after {trial['seconds']:.0f} s; "
-                    f"p99 of writes {trial['write_p99_ms']:.0f} ms, of events {trial['event_p99_ms']:.0f} ms")
+                say(
+                    f"{contender.name}, {nodes:,} nodes: {search.failure(trial) or 'sustained'} after {trial['seconds']:.0f} s; "
+                    f"p99 of writes {trial['write_p99_ms']:.0f} ms, of events {trial['event_p99_ms']:.0f} ms"
+                )
                 nodes = search.next_size(trials, len(os.sched_getaffinity(0)))
     return rows
 
@@ -141,8 +152,14 @@ def main(args: argparse.Namespace) -> int:
     if args.release:
         built = os.environ.get("BASELINE_BIN")
         contenders.append(Contender(report.RELEASE, Path(built, "fairlead") if built else harness.programs.release(args.release)))
-    facts = {"date": str(datetime.date.today()), "machine": machine(args.dir), "settings": args.settings, "release": args.release,
-             "etcd": harness.run(contenders[1].program, "--version").stdout.split()[2], "load_average": os.getloadavg()[0]}
+    facts = {
+        "date": str(datetime.date.today()),
+        "machine": machine(args.dir),
+        "settings": args.settings,
+        "release": args.release,
+        "etcd": harness.run(contenders[1].program, "--version").stdout.split()[2],
+        "load_average": os.getloadavg()[0],
+    }
     parts = {}
     for name in args.only:
         parts[name] = facts | {"results": PARTS[name](contenders, args)}

@@ -1,4 +1,5 @@
 """Three members with mutual TLS, and one run of the Kubernetes load generator against them."""
+
 import contextlib
 import dataclasses
 import json
@@ -36,7 +37,7 @@ def summarize(samples: list[Row], leader: int) -> Row:
     last, order = samples[-1], sorted(MEMBERS, key=lambda i: i != leader)
     seconds, writes = last["seconds"] or 1, last["writes"] or 1
     bursts = [(samples[i], samples[i + 1]) for i in range(BURST_SAMPLE, len(samples) - 1, SAMPLES_PER_CYCLE)]
-    cycles = [samples[i:i + SAMPLES_PER_CYCLE] for i in range(1, len(samples), SAMPLES_PER_CYCLE)] or [samples]
+    cycles = [samples[i : i + SAMPLES_PER_CYCLE] for i in range(1, len(samples), SAMPLES_PER_CYCLE)] or [samples]
 
     def burst_cores(name: str) -> float:
         return float(sum(b[name] - a[name] for a, b in bursts) / (sum(b["seconds"] - a["seconds"] for a, b in bursts) or 1))
@@ -51,8 +52,10 @@ def summarize(samples: list[Row], leader: int) -> Row:
         "member_burst_cores": [burst_cores(f"cpu_{i}") for i in order],
         "generator_cores": last["generator_cpu"] / seconds,
         "generator_burst_cores": burst_cores("generator_cpu"),
-        **{f"{name}_peaks": [max(sample[f"{name}_{i}"] for sample in cycle for i in order) for cycle in cycles]
-           for name in ("memory", "disk")},
+        **{
+            f"{name}_peaks": [max(sample[f"{name}_{i}"] for sample in cycle for i in order) for cycle in cycles]
+            for name in ("memory", "disk")
+        },
     }
 
 
@@ -62,8 +65,14 @@ class Store:
         server = pki.issue("member")
         self.name, self.generator, self.client = contender.name, generator, pki.issue("apiserver", usage="clientAuth")
         # kubeadm sets the same progress interval.
-        flags = [*server.client_auth_flags(), "--log-level=error", f"--quota-backend-bytes={64 << 30}",
-                 "--watch-progress-notify-interval=5s", "--feature-gates=CompactHashCheck=false", *contender.flags]
+        flags = [
+            *server.client_auth_flags(),
+            "--log-level=error",
+            f"--quota-backend-bytes={64 << 30}",
+            "--watch-progress-notify-interval=5s",
+            "--feature-gates=CompactHashCheck=false",
+            *contender.flags,
+        ]
         self.members = harness.Cluster(directory, len(MEMBERS), program=contender.program, flags=flags, tls=server, peer_tls=server)
 
     def start(self) -> None:
@@ -89,8 +98,13 @@ class Store:
         The `waiting` stores get one write with each sample. An idle Fairlead would write its checkpoint while it is not measured.
         """
         self.start()
-        flags |= {"endpoints": ",".join(m.address for m in self.members), "pids": ",".join(str(m.pid) for m in self.members),
-                  "cacert": self.client.ca, "cert": self.client.cert, "key": self.client.key}
+        flags |= {
+            "endpoints": ",".join(m.address for m in self.members),
+            "pids": ",".join(str(m.pid) for m in self.members),
+            "cacert": self.client.ca,
+            "cert": self.client.cert,
+            "key": self.client.key,
+        }
         words = [word for name, value in flags.items() for word in ("--" + name.replace("_", "-"), str(value))]
         leader, samples, result = self.leader(), [], {}
         with subprocess.Popen([self.generator, mode, *words], stdout=subprocess.PIPE, text=True) as process:

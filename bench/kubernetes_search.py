@@ -1,4 +1,5 @@
 """Decides whether a store sustained a number of nodes, and which number to try next."""
+
 import math
 
 from kubernetes_cluster import Row

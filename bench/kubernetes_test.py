@@ -1,4 +1,5 @@
 """Tests the search and the report of the Kubernetes benchmark, and runs its load generator briefly."""
+
 import json
 
 import kubernetes
@@ -10,20 +11,38 @@ from kubernetes_cluster import Contender, summarize, temporary_store
 
 
 def trial(nodes, **changes):
-    return {"nodes": nodes, "failure": "", "write_p99_ms": 49, "event_p99_ms": 99, "list_timeouts": 0, "memory_peaks": [1e9, 2e9, 2e9],
-            "disk_peaks": [1e9, 2e9, 2e9], "member_cores": [0.1, 0.2, 0.1], "member_burst_cores": [0.3] * 3, "generator_burst_cores": 0.1,
-            "pods": 10, "pods_uncapped": 10, "stored_bytes": 1, "seconds": 30, "generator_lag_p99_ms": 1, "generator_cores": 0.1} | changes
+    return {
+        "nodes": nodes,
+        "failure": "",
+        "write_p99_ms": 49,
+        "event_p99_ms": 99,
+        "list_timeouts": 0,
+        "memory_peaks": [1e9, 2e9, 2e9],
+        "disk_peaks": [1e9, 2e9, 2e9],
+        "member_cores": [0.1, 0.2, 0.1],
+        "member_burst_cores": [0.3] * 3,
+        "generator_burst_cores": 0.1,
+        "pods": 10,
+        "pods_uncapped": 10,
+        "stored_bytes": 1,
+        "seconds": 30,
+        "generator_lag_p99_ms": 1,
+        "generator_cores": 0.1,
+    } | changes
 
 
-@pytest.mark.parametrize(("changes", "reason"), [
-    ({}, ""),
-    ({"failure": "a gap"}, "a gap"),
-    ({"write_p99_ms": 50}, "too many slow writes"),
-    ({"event_p99_ms": 100}, "too many late events"),
-    ({"list_timeouts": 1}, "consistent lists timed out"),
-    ({"memory_peaks": [1e9, 2e9, 3e9]}, "memory use did not level off"),
-    ({"disk_peaks": [1e9, 2e9, 3e9]}, "disk use did not level off"),
-])
+@pytest.mark.parametrize(
+    ("changes", "reason"),
+    [
+        ({}, ""),
+        ({"failure": "a gap"}, "a gap"),
+        ({"write_p99_ms": 50}, "too many slow writes"),
+        ({"event_p99_ms": 100}, "too many late events"),
+        ({"list_timeouts": 1}, "consistent lists timed out"),
+        ({"memory_peaks": [1e9, 2e9, 3e9]}, "memory use did not level off"),
+        ({"disk_peaks": [1e9, 2e9, 3e9]}, "disk use did not level off"),
+    ],
+)
 def test_failure(changes, reason):
     assert search.failure(trial(1000, **changes)) == reason
 
@@ -51,9 +70,12 @@ def test_nodes_target_needs_the_limit_of_etcd():
 
 
 def test_summary_separates_members_and_bursts():
-    samples = [dict.fromkeys(("seconds", "watch_events", "watch_bytes", "generator_cpu"), step) | {"writes": step * 1e5}
-               | {f"{name}_{i}": cpu * (i + 1) for name in ("cpu", "main_thread_cpu", "memory", "disk") for i in range(3)}
-               for step, cpu in enumerate([0, 1, 2, 8, 9, 10])]
+    samples = [
+        dict.fromkeys(("seconds", "watch_events", "watch_bytes", "generator_cpu"), step)
+        | {"writes": step * 1e5}
+        | {f"{name}_{i}": cpu * (i + 1) for name in ("cpu", "main_thread_cpu", "memory", "disk") for i in range(3)}
+        for step, cpu in enumerate([0, 1, 2, 8, 9, 10])
+    ]
     row = summarize(samples, leader=1)
     assert (row["cpu_us"], row["member_cores"], row["member_burst_cores"], row["disk_peaks"]) == (120, [4, 2, 6], [12, 6, 18], [30])
 
@@ -62,8 +84,10 @@ def test_parts_are_merged(tmp_path):
     facts = {"date": "", "etcd": "", "machine": "", "load_average": 0, "settings": kubernetes.SETTINGS}
     disk = {report.FAIRLEAD: trial(5000, member_bytes=[1e6]), report.ETCD: trial(5000, member_bytes=[4e6])}
     nodes = {report.FAIRLEAD: [trial(20_000, pods=7)], report.ETCD: [trial(2000)]}
-    rounds = {store: [trial(5000, cpu_us=us, main_thread_cpu_us=us, member_cpu_us=[us / 3] * 3, writes_per_second=757) for us in costs]
-              for store, costs in {report.FAIRLEAD: [1, 1, 4], report.ETCD: [10] * 3, report.RELEASE: [3] * 3}.items()}
+    rounds = {
+        store: [trial(5000, cpu_us=us, main_thread_cpu_us=us, member_cpu_us=[us / 3] * 3, writes_per_second=757) for us in costs]
+        for store, costs in {report.FAIRLEAD: [1, 1, 4], report.ETCD: [10] * 3, report.RELEASE: [3] * 3}.items()
+    }
     kubernetes.save(tmp_path, "cpu", facts | {"results": {"fixed": rounds}})
     kubernetes.save(tmp_path, "disk", facts | {"results": disk})
     kubernetes.save(tmp_path, "nodes", facts | {"results": nodes})

@@ -1,4 +1,5 @@
 """The parts that run closed-loop loads. Reads come before puts, so that all contenders read the same data."""
+
 import socket
 import ssl
 from collections.abc import Callable, Sequence
@@ -33,8 +34,9 @@ class Loads:
             runner.load("fill", cluster, cluster.leader_endpoint(), *self.data_flags)
             flush(cluster)
 
-    def measure(self, scenario: str, mode: str, *flags: object, at: Callable[[Cluster], str] = lambda cluster: cluster.endpoints,
-                **options: Any) -> None:
+    def measure(
+        self, scenario: str, mode: str, *flags: object, at: Callable[[Cluster], str] = lambda cluster: cluster.endpoints, **options: Any
+    ) -> None:
         runner = self.runner
         if not runner.wanted(scenario):
             return
@@ -102,8 +104,15 @@ def tls(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
             # Otherwise the machine's openssl.cnf would choose the key exchange. Go clients offer X25519.
             config = directory / "client.cnf"
             config.write_text(f"openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=tls\n[tls]\nGroups={group}:P-256\n")
-            loads.measure(scenario, mode, "--cacert", certificate.ca, *flags, at=lambda c: f"127.0.0.1:{c.contender['tls_port']}",
-                          env={"OPENSSL_CONF": str(config)})
+            loads.measure(
+                scenario,
+                mode,
+                "--cacert",
+                certificate.ca,
+                *flags,
+                at=lambda c: f"127.0.0.1:{c.contender['tls_port']}",
+                env={"OPENSSL_CONF": str(config)},
+            )
 
         measure("connect-tls-1", "connect", "--connections", 4)  # The load generator never resumes a session.
         measure("connect-tls-p384", "connect", "--connections", 4, group="P-384")
@@ -120,9 +129,15 @@ def token(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
     with runner.clusters(contenders, 1) as clusters:
         loads = Loads(runner, clusters, rounds)
         for cluster in clusters:
-            for command in (("role", "add", "bench"), ("role", "grant-permission", "bench", "--prefix=true", "readwrite", "/"),
-                            ("user", "add", "bench:secret"), ("user", "grant-role", "bench", "bench"),
-                            ("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
+            for command in (
+                ("role", "add", "bench"),
+                ("role", "grant-permission", "bench", "--prefix=true", "readwrite", "/"),
+                ("user", "add", "bench:secret"),
+                ("user", "grant-role", "bench", "bench"),
+                ("user", "add", "root:secret"),
+                ("user", "grant-role", "root", "root"),
+                ("auth", "enable"),
+            ):
                 cluster.control(*command)
             cluster.root_token = cluster.members[0].call("auth/authenticate", {"name": "root", "password": "secret"})["token"]
         loads.measure("read-token-1-256", "read", "--user", "bench:secret", *MANY)
@@ -166,14 +181,17 @@ def lease(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
 
 def compression(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
     """Runs Fairlead with and without compression as a duet, because alternating runs cannot show a difference of 3 %."""
+
     def side(contender: Contender) -> None:
         with runner.clusters([contender], 1) as clusters:
             loads = Loads(runner, clusters, 1, "--keys", 10_000)
             for scenario, size in COMPRESSION.items():
                 loads.measure(scenario, "put", *MANY, "--value-bytes", size)
 
-    pair = [with_flags(contenders[0], "--fairlead-compression=zstd"),
-            {**with_flags(contenders[0], "--fairlead-compression=none"), "name": UNCOMPRESSED}]
+    pair = [
+        with_flags(contenders[0], "--fairlead-compression=zstd"),
+        {**with_flags(contenders[0], "--fairlead-compression=none"), "name": UNCOMPRESSED},
+    ]
     for number in range(rounds):
         duet.play(side, in_turn(pair, number))
 

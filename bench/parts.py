@@ -1,4 +1,5 @@
 """The parts of bench/run, in the order in which they run."""
+
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -26,20 +27,31 @@ PARTS = {
     "single": Part(loads.single, ALL, KEYS),
     "three": Part(loads.three, ALL, KEYS),
     "tls": Part(loads.tls, ALL, "ECDSA P-256 certificate, " + KEYS),
-    "memory": Part(footprint.memory, ALL,
-                   "{memory_keys:,} keys; fills: {fills}; idle for {settle_seconds:g} s after a fill, a quarter of that after a restart"),
+    "memory": Part(
+        footprint.memory,
+        ALL,
+        "{memory_keys:,} keys; fills: {fills}; idle for {settle_seconds:g} s after a fill, a quarter of that after a restart",
+    ),
     "failover": Part(failover.run, NO_BASELINE, f"{failover.RATE:,} puts/s"),
     "compression": Part(loads.compression, (US,), "windows of {seconds:g} s"),
-    "housekeeping": Part(housekeeping.run, NO_BASELINE, f"{{housekeeping_mb:,}} MB in values of {housekeeping.VALUE_BYTES:,} B, "
-                         f"{housekeeping.RATE:,} puts/s, `--snapshot-catchup-entries {housekeeping.CATCHUP_ENTRIES}`"),
+    "housekeeping": Part(
+        housekeeping.run,
+        NO_BASELINE,
+        f"{{housekeeping_mb:,}} MB in values of {housekeeping.VALUE_BYTES:,} B, "
+        f"{housekeeping.RATE:,} puts/s, `--snapshot-catchup-entries {housekeeping.CATCHUP_ENTRIES}`",
+    ),
     "token": Part(loads.token, NO_RELEASE, KEYS),
     "gateway": Part(loads.gateway, NO_RELEASE, KEYS),
     "crowd": Part(loads.crowd, NO_RELEASE, "{crowd:,} connections; windows of {half_seconds:g} s"),
     "list": Part(loads.lists, NO_RELEASE, "{list_keys:,} keys with values of 1,000 B" + WINDOWS),
     "lease": Part(loads.lease, NO_RELEASE, "{leases:,} leases; windows of {half_seconds:g} s"),
     "bounds": Part(loads.within_bounds, (US, BASELINE), "see Bounds"),
-    "large": Part(footprint.large, (US,), "{large_gb:g} GB in {large_keys:,} keys, {large_memory_mib:,} MiB of memory for each member, "
-                  f"{footprint.LEARNER_RATE:,} puts/s while the learner joins"),
+    "large": Part(
+        footprint.large,
+        (US,),
+        "{large_gb:g} GB in {large_keys:,} keys, {large_memory_mib:,} MiB of memory for each member, "
+        f"{footprint.LEARNER_RATE:,} puts/s while the learner joins",
+    ),
 }
 NO_DUET = ("memory", "bounds")  # These compare with a baseline in turn, in one round.
 SCENARIO_NAMES = {*dict(SCENARIOS), *bounds.SCENARIOS, *housekeeping.KINDS, *(target.scenario for target in TARGETS)}

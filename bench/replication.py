@@ -1,4 +1,5 @@
 """Measures a standby's lag, its CPU cost for the source, and the pause of a switchover, with two clusters of three members."""
+
 import argparse
 import json
 import statistics
@@ -19,15 +20,18 @@ Row = tuple[str, list[float], float]  # a name, its values, and the limit for th
 
 
 def load(cluster: Cluster, mode: str, *flags: object) -> dict[str, float]:
-    output = harness.run(harness.programs.BIN / "fairlead-bench", mode, "--endpoints", cluster.leader_endpoint(),
-                         "--pids", cluster.pids, *flags, timeout=900).stdout
+    output = harness.run(
+        harness.programs.BIN / "fairlead-bench", mode, "--endpoints", cluster.leader_endpoint(), "--pids", cluster.pids, *flags, timeout=900
+    ).stdout
     return dict(json.loads(output.splitlines()[-1]))
 
 
 def busy_process(work: Path, cores: float) -> harness.Process:
     """Starts a control: an unrelated process that uses this share of a core. Members batch more when they have to share the CPU."""
-    loop = ("import time\nbegin = time.monotonic()\nwhile True:\n"
-            f"    if time.process_time() > {cores} * (time.monotonic() - begin): time.sleep(0.02)")
+    loop = (
+        "import time\nbegin = time.monotonic()\nwhile True:\n"
+        f"    if time.process_time() > {cores} * (time.monotonic() - begin): time.sleep(0.02)"
+    )
     return harness.Process(work / "control.log", sys.executable, "-c", loop).spawn()
 
 
@@ -74,8 +78,11 @@ def lag_and_cost(source: Cluster, target: Cluster, rounds: int, seconds: float) 
             cores = (target.cpu_seconds() - used) / (time.monotonic() - begin)
         with busy_process(target.directory, cores):
             control = load(source, *paced)["cpu_us_per_op"]
-        print(f"CPU per put: {running.result()['cpu_us_per_op']:.1f} us with the standby at {running.result()['rate']:,.0f}/s,"
-              f" {control:.1f} us beside a process that also uses {cores:.2f} cores", flush=True)
+        print(
+            f"CPU per put: {running.result()['cpu_us_per_op']:.1f} us with the standby at {running.result()['rate']:,.0f}/s,"
+            f" {control:.1f} us beside a process that also uses {cores:.2f} cores",
+            flush=True,
+        )
         ratios.append(running.result()["cpu_us_per_op"] / control)
     return sorted(lags)[len(lags) * 99 // 100], ratios
 
@@ -116,8 +123,13 @@ def main() -> int:
         with clusters(work) as (source, target):
             load(source, "fill", "--keys", (args.mib << 20) // FILL_VALUE_BYTES, "--value-bytes", FILL_VALUE_BYTES, "--timeout", 600)
             pauses = [pause(*((target, source) if number % 2 else (source, target))) for number in range(args.rounds)]
-    return print_rows([("p99 of the lag, in seconds", [lag], 1), ("source CPU with a standby, as a ratio", ratios, 1.15),
-                       (f"pause of a switchover with {args.mib} MiB, in seconds", pauses, 2)])
+    return print_rows(
+        [
+            ("p99 of the lag, in seconds", [lag], 1),
+            ("source CPU with a standby, as a ratio", ratios, 1.15),
+            (f"pause of a switchover with {args.mib} MiB, in seconds", pauses, 2),
+        ]
+    )
 
 
 if __name__ == "__main__":

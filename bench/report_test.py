@@ -1,4 +1,5 @@
 """Tests the options of bench/run, the evaluation of rounds and the merging of parts. No server runs."""
+
 import json
 import runpy
 from xml.etree import ElementTree
@@ -29,6 +30,7 @@ def script(monkeypatch):
     def load(*arguments):
         monkeypatch.setattr("sys.argv", ["run", *map(str, arguments)])
         return runpy.run_path(str(headline.ROOT / "bench/run"))
+
     return load
 
 
@@ -50,21 +52,34 @@ def test_the_spread_is_in_tables_charts_and_the_readme(tmp_path):
 def test_kubernetes_targets_join_the_table_and_the_readme(tmp_path):
     stored.write(tmp_path, stored.merge(stored.empty(), "three", FACTS, PUTS, []))
     common = {"reference_name": THEM, "release": [], "pass": True}
-    (tmp_path / "kubernetes.json").write_text(json.dumps({"targets": [
-        {**common, "target": "nodes", "unit": "nodes", "fairlead": [90], "reference": [10], "ratio": 9, "least": 8},
-        {**common, "target": "cores", "unit": "cores", "fairlead": [0.5], "reference": [], "ratio": 0.5, "most": 1},
-        *({**common, "target": "CPU", "unit": "µs", "fairlead": [1], "reference": [n], "ratio": 1 / n, "most": 0.1} for n in (32, 16))]}))
+    (tmp_path / "kubernetes.json").write_text(
+        json.dumps(
+            {
+                "targets": [
+                    {**common, "target": "nodes", "unit": "nodes", "fairlead": [90], "reference": [10], "ratio": 9, "least": 8},
+                    {**common, "target": "cores", "unit": "cores", "fairlead": [0.5], "reference": [], "ratio": 0.5, "most": 1},
+                    *(
+                        {**common, "target": "CPU", "unit": "µs", "fairlead": [1], "reference": [n], "ratio": 1 / n, "most": 0.1}
+                        for n in (32, 16)
+                    ),
+                ]
+            }
+        )
+    )
     files = headline.files(tmp_path)
     assert "| cores | 0.5 cores | - | - | at most 1 | pass" in files["docs/performance/report.md"]
     assert "**9 times as many" in files["README.md"] and "**16 times less CPU" in files["README.md"]
 
 
-@pytest.mark.parametrize(("measured", "passes"), [
-    (rows("housekeeping-save", "p999_ms", {US: [21], CONTROL: [10], THEM: [70]}), [False, True]),
-    (rows("large", "restart_seconds", {US: [1, 1, 11]}), [False]),
-    (rows("compression-256", CPU, {US: [10, 25, 30], UNCOMPRESSED: [10, 20, 30]}), [True]),
-    (rows("failover", "gap_ms", {US: [10]}), []),
-])
+@pytest.mark.parametrize(
+    ("measured", "passes"),
+    [
+        (rows("housekeeping-save", "p999_ms", {US: [21], CONTROL: [10], THEM: [70]}), [False, True]),
+        (rows("large", "restart_seconds", {US: [1, 1, 11]}), [False]),
+        (rows("compression-256", CPU, {US: [10, 25, 30], UNCOMPRESSED: [10, 20, 30]}), [True]),
+        (rows("failover", "gap_ms", {US: [10]}), []),
+    ],
+)
 def test_each_kind_of_target(measured, passes):
     assert [result["pass"] for result in targets.results(measured)] == passes
 

@@ -1,4 +1,5 @@
 """Tests how the baseline is run, and how the report evaluates it and the bounds."""
+
 import os
 import runpy
 import time

@@ -1,4 +1,5 @@
 """What the parts of bench/run share: clusters, the load generator, the order of the rounds and the measured rows."""
+
 import argparse
 import contextlib
 import json
@@ -56,6 +57,7 @@ def flush(cluster: Cluster) -> None:
 
 def wait_caught_up(member: Member, leader: Member, seconds: float) -> None:
     """Waits until the member has applied nearly all that the leader has. Writes may continue meanwhile."""
+
     def caught_up() -> bool:
         member.check_alive()
         wanted, applied = (int(m.status().get("raftAppliedIndex", 0)) for m in (leader, member))
@@ -105,8 +107,9 @@ class Runner:
     def command(self, mode: str, cluster: Cluster, endpoints: str, *flags: object, program: str = "load") -> list[str]:
         return [self.programs[program], mode, "--endpoints", endpoints, "--pids", cluster.pids, *map(str, flags)]
 
-    def phases(self, mode: str, cluster: Cluster, endpoints: str, *flags: object, program: str = "load",
-               env: dict[str, str] | None = None) -> list[Row]:
+    def phases(
+        self, mode: str, cluster: Cluster, endpoints: str, *flags: object, program: str = "load", env: dict[str, str] | None = None
+    ) -> list[Row]:
         """Runs the load generator, and returns a row for each phase of the mode."""
         if self.against_baseline() and mode != "fill" and "--user" not in flags:
             bounds.checkpoint(cluster)  # else one side may write that of an earlier load during this one
@@ -127,8 +130,20 @@ class Runner:
     def paced(self, cluster: Cluster, member: Member, rate: int, *flags: object) -> Iterator[Row]:
         """Sends `rate` puts per second to the member during the block. The row is filled in at the end."""
         # etcd rejects writes when 5,000 wait to be applied.
-        command = self.command("paced", cluster, member.endpoint, "--put-rate", rate, "--connections", 4, "--in-flight", 4000,
-                               "--seconds", LOAD_SECONDS_MAX, *flags)
+        command = self.command(
+            "paced",
+            cluster,
+            member.endpoint,
+            "--put-rate",
+            rate,
+            "--connections",
+            4,
+            "--in-flight",
+            4000,
+            "--seconds",
+            LOAD_SECONDS_MAX,
+            *flags,
+        )
         row: Row = {}
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
             try:
@@ -148,8 +163,12 @@ class Runner:
     def restart_seconds(self, member: Member) -> float:
         """Restarts the member gracefully. Returns the time from the start of the process to its first linearizable read."""
         member.stop()
-        with subprocess.Popen([self.programs["load"], "first-read", "--endpoints", member.endpoint, "--timeout", "120"],
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as probe:
+        with subprocess.Popen(
+            [self.programs["load"], "first-read", "--endpoints", member.endpoint, "--timeout", "120"],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as probe:
             time.sleep(0.1)  # until the probe is running
             started = time.monotonic_ns()
             member.spawn()

@@ -1,4 +1,5 @@
 """report.json: the rows of all rounds, and for each part when, at which commit and with which servers it was measured."""
+
 import json
 import pathlib
 from collections.abc import Sequence
@@ -29,8 +30,11 @@ def merge(report: Report, part: str, facts: Row, rows: Sequence[Row], duets: Seq
         return report
     parts = {**report["parts"], part: facts}
     kept = {key: [row for row in report[key] if part_of(row["scenario"]) != part] for key in ("rows", "duets")}
-    return {"parts": {name: parts[name] for name in PARTS if name in parts}, "rows": [*kept["rows"], *rows],
-            "duets": [*kept["duets"], *duets]}
+    return {
+        "parts": {name: parts[name] for name in PARTS if name in parts},
+        "rows": [*kept["rows"], *rows],
+        "duets": [*kept["duets"], *duets],
+    }
 
 
 def write(directory: pathlib.Path, report: Report) -> None:

@@ -1,4 +1,5 @@
 """The scenarios of bench/run, the limits that their figures must meet, and the results."""
+
 import statistics
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -73,10 +74,15 @@ MAIN_TARGETS = [
     Target("keys in memory: anonymous memory after restart", "memory", "anonymous_after_restart_bytes", 1 / 3),
     Target("TLS 1.2 and 1.3: sessions that were not resumed", "resume-tls", "not_resumed", 0, ""),
     Target("gap in writes after `kill -9` of the leader", "failover", "gap_ms", 1 / 10),
-    *(Target(f"p99.9 during {text}", scenario, "p999_ms", most, reference)
-      for scenario, text in HOUSEKEEPING.items() for most, reference in ((2, CONTROL), (1 / 3, THEM))),
-    *(Target(f"zstd on incompressible values of {size:,} B: CPU per put", scenario, CPU, 1.03, UNCOMPRESSED)
-      for scenario, size in COMPRESSION.items()),
+    *(
+        Target(f"p99.9 during {text}", scenario, "p999_ms", most, reference)
+        for scenario, text in HOUSEKEEPING.items()
+        for most, reference in ((2, CONTROL), (1 / 3, THEM))
+    ),
+    *(
+        Target(f"zstd on incompressible values of {size:,} B: CPU per put", scenario, CPU, 1.03, UNCOMPRESSED)
+        for scenario, size in COMPRESSION.items()
+    ),
     Target("large data set: failed reads and puts", "large", "errors", 0, ""),
     Target("large data set: restart", "large", "restart_seconds", 10, ""),
     Target("large data set: failed puts until the learner has caught up", "large", "learner_errors", 0, ""),
@@ -123,9 +129,20 @@ def results(rows: Sequence[Row]) -> list[Row]:
             figure = statistics.median(ratios(values, reference))
         else:
             figure = statistics.median(values) / statistics.median(reference)
-        found.append({"target": target.text, "column": target.column, "unit": unit_of(target.column), "fairlead": values,
-                      "reference": reference, "reference_name": target.reference, "release": release,
-                      "ratio": figure if reference else None, "most": target.most, "pass": figure <= target.most})
+        found.append(
+            {
+                "target": target.text,
+                "column": target.column,
+                "unit": unit_of(target.column),
+                "fairlead": values,
+                "reference": reference,
+                "reference_name": target.reference,
+                "release": release,
+                "ratio": figure if reference else None,
+                "most": target.most,
+                "pass": figure <= target.most,
+            }
+        )
     return found
 
 

@@ -3,6 +3,7 @@
 
 Fails if Fairlead's CPU time for a set, of all members together, is more than a quarter of etcd's.
 Needs FAIRLEAD_BIN (folder with fairlead and fairlead-bench) and ETCD35_BIN (folder with etcd and etcdctl)."""
+
 import argparse
 import json
 import os
@@ -26,8 +27,24 @@ def measure(name: str, program: Path, work: Path, seconds: float, keys: int) -> 
     contender = {"name": name, "program": str(program.resolve()), "flags": ["--enable-v2"]}
     with Cluster(contender, 3, work, f"{os.environ['ETCD35_BIN']}/etcdctl") as cluster:
         # HTTP/1.1 has one request in flight on a connection.
-        words = [f"{os.environ['FAIRLEAD_BIN']}/fairlead-bench", "v2-set", "--endpoints", cluster.leader_endpoint(), "--pids", cluster.pids,
-                 "--connections", IN_FLIGHT, "--in-flight", IN_FLIGHT, "--keys", keys, "--seconds", seconds, "--warmup", WARMUP_SECONDS]
+        words = [
+            f"{os.environ['FAIRLEAD_BIN']}/fairlead-bench",
+            "v2-set",
+            "--endpoints",
+            cluster.leader_endpoint(),
+            "--pids",
+            cluster.pids,
+            "--connections",
+            IN_FLIGHT,
+            "--in-flight",
+            IN_FLIGHT,
+            "--keys",
+            keys,
+            "--seconds",
+            seconds,
+            "--warmup",
+            WARMUP_SECONDS,
+        ]
         done = subprocess.run(list(map(str, words)), capture_output=True, text=True, timeout=seconds + 120)
         for member in cluster.members:
             member.check_alive()
@@ -40,8 +57,11 @@ def measure(name: str, program: Path, work: Path, seconds: float, keys: int) -> 
 
 
 def show(name: str, row: Figures) -> None:
-    print(f"  {name:9} CPU {row['cpu_us_per_op']:6.1f} us a set  {row['rate']:8,.0f}/s"
-          f"  p50 {row['p50_ms']:6.2f} ms  p99 {row['p99_ms']:6.2f} ms", flush=True)
+    print(
+        f"  {name:9} CPU {row['cpu_us_per_op']:6.1f} us a set  {row['rate']:8,.0f}/s"
+        f"  p50 {row['p50_ms']:6.2f} ms  p99 {row['p99_ms']:6.2f} ms",
+        flush=True,
+    )
 
 
 def compare(work: Path, rounds: int, seconds: float, keys: int) -> bool:
@@ -54,8 +74,10 @@ def compare(work: Path, rounds: int, seconds: float, keys: int) -> bool:
             costs[name].append(row["cpu_us_per_op"])
     etcd, fairlead = statistics.median(costs["etcd"]), statistics.median(costs["Fairlead"])
     good = fairlead <= SHARE_MAX * etcd
-    print(f"{'ok  ' if good else 'FAIL'}  CPU for a v2 set: Fairlead {fairlead:.1f} us, etcd {etcd:.1f} us:"
-          f" 1/{etcd / fairlead:.2f} (goal: 1/{1 / SHARE_MAX:.0f} or less)")
+    print(
+        f"{'ok  ' if good else 'FAIL'}  CPU for a v2 set: Fairlead {fairlead:.1f} us, etcd {etcd:.1f} us:"
+        f" 1/{etcd / fairlead:.2f} (goal: 1/{1 / SHARE_MAX:.0f} or less)"
+    )
     return good
 
 

@@ -2,6 +2,7 @@
 """Three members of Fairlead and three of Debian's ZooKeeper take turns at the same loads. Writes the figures of zookeeper.md.
 
 Needs FAIRLEAD_BIN (folder with fairlead, fairleadctl and fairlead-bench) and Debian's package zookeeper."""
+
 import argparse
 import contextlib
 import dataclasses
@@ -51,6 +52,7 @@ def compiler_seconds(pids: list[int]) -> float:
 @dataclasses.dataclass
 class Side:
     """A running cluster of Fairlead or ZooKeeper."""
+
     name: str
     mode_prefix: str  # the prefix of its modes in fairlead-bench
     pids: list[int]
@@ -85,8 +87,20 @@ class Side:
         endpoints = self.follower() if load.in_flight == 1 else self.endpoints
         syncs = self.syncs() if load.mode == "put" else 0
         cpu, compiler = cpu_seconds(self.pids), compiler_seconds(self.pids)
-        row = self.run(load.mode, endpoints, "--keys", keys, "--in-flight", load.in_flight, "--consistency", load.consistency,
-                       "--seconds", seconds, "--warmup", RAMP_SECONDS)
+        row = self.run(
+            load.mode,
+            endpoints,
+            "--keys",
+            keys,
+            "--in-flight",
+            load.in_flight,
+            "--consistency",
+            load.consistency,
+            "--seconds",
+            seconds,
+            "--warmup",
+            RAMP_SECONDS,
+        )
         row.update(cpu_seconds=cpu_seconds(self.pids) - cpu, compiler_seconds=compiler_seconds(self.pids) - compiler)
         if load.mode == "put" and self.syncs() <= syncs:
             raise BenchError(f"{self.name} has acknowledged writes, and counts no sync of its log")
@@ -121,8 +135,11 @@ def take_turns(sides: list[Side], args: argparse.Namespace) -> report.Rows:
             for side in sides if number % 2 == 0 else sides[::-1]:
                 row = side.measure(load, args.keys, args.seconds)
                 rows[load, side.name].append(row)
-                print(f"  {side.name:9} {load.name:11} {load.in_flight:3} in flight {row['rate']:9,.0f}/s"
-                      f"  CPU {report.cpu_us([row]):7.1f} us", flush=True)
+                print(
+                    f"  {side.name:9} {load.name:11} {load.in_flight:3} in flight {row['rate']:9,.0f}/s"
+                    f"  CPU {report.cpu_us([row]):7.1f} us",
+                    flush=True,
+                )
     return rows
 
 
@@ -144,11 +161,24 @@ def compare(work: Path, args: argparse.Namespace) -> str:
     flags = ["--auto-compaction-retention", "1s"]
     contender = {"name": report.US, "program": str(programs / "fairlead"), "flags": flags}
     with Ensemble(work) as ensemble, Cluster(contender, 3, work, str(programs / "fairleadctl")) as cluster:
-        zookeeper = Side(report.THEM, "zookeeper-", [server.process.pid for server in ensemble.servers],
-                      ",".join(server.endpoint for server in ensemble.servers), ensemble.follower, ensemble.syncs, lambda: None)
-        fairlead = Side(report.US, "", [member.pid for member in cluster.members], cluster.endpoints,
-                    lambda: bounds.leader_and_follower(cluster)[1].endpoint, lambda: cluster.fsyncs().get(FSYNC_METRICS[0], 0),
-                    lambda: bounds.checkpoint(cluster))
+        zookeeper = Side(
+            report.THEM,
+            "zookeeper-",
+            [server.process.pid for server in ensemble.servers],
+            ",".join(server.endpoint for server in ensemble.servers),
+            ensemble.follower,
+            ensemble.syncs,
+            lambda: None,
+        )
+        fairlead = Side(
+            report.US,
+            "",
+            [member.pid for member in cluster.members],
+            cluster.endpoints,
+            lambda: bounds.leader_and_follower(cluster)[1].endpoint,
+            lambda: cluster.fsyncs().get(FSYNC_METRICS[0], 0),
+            lambda: bounds.checkpoint(cluster),
+        )
         sides = [zookeeper, fairlead]
         memory = {"at the start": {side.name: side.memory_bytes() for side in sides}}
         for side in sides:
@@ -159,16 +189,21 @@ def compare(work: Path, args: argparse.Namespace) -> str:
         memory["after all loads"] = {side.name: side.memory_bytes() for side in sides}
         java = first_line("java", "--version")
         versions = f"Fairlead {version_of(programs / 'fairlead')}; ZooKeeper {ensemble.version()} on {java}"
-    return report.text(rows, memory, load_before > (os.cpu_count() or 1) / 2, {
-        "date": f"{datetime.datetime.now(datetime.UTC):%Y-%m-%d}",
-        "command": f"`{' '.join(['./dev bench zookeeper', *sys.argv[1:]])}`",
-        "versions": versions,
-        "machine": machine(work),
-        "load average": f"{load_before:.1f} before, {os.getloadavg()[0]:.1f} at the end",
-        "data": f"{args.keys:,} keys of 32 B with values of 256 B, chosen at random",
-        "rounds": f"{args.rounds} of {args.seconds:g} s for each load and side",
-        "warm-up of the JVM": f"the fill, then {warm_seconds:.0f} s of load",
-    })
+    return report.text(
+        rows,
+        memory,
+        load_before > (os.cpu_count() or 1) / 2,
+        {
+            "date": f"{datetime.datetime.now(datetime.UTC):%Y-%m-%d}",
+            "command": f"`{' '.join(['./dev bench zookeeper', *sys.argv[1:]])}`",
+            "versions": versions,
+            "machine": machine(work),
+            "load average": f"{load_before:.1f} before, {os.getloadavg()[0]:.1f} at the end",
+            "data": f"{args.keys:,} keys of 32 B with values of 256 B, chosen at random",
+            "rounds": f"{args.rounds} of {args.seconds:g} s for each load and side",
+            "warm-up of the JVM": f"the fill, then {warm_seconds:.0f} s of load",
+        },
+    )
 
 
 def main() -> int:

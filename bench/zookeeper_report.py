@@ -1,4 +1,5 @@
 """The loads of zookeeper.py, and their figures as a part of zookeeper.md."""
+
 import statistics
 from pathlib import Path
 from typing import NamedTuple
@@ -21,9 +22,11 @@ class Load(NamedTuple):
     in_flight: int
 
 
-LOADS = [Load(name, mode, consistency, in_flight)
-         for name, mode, consistency in (("write", "put", "s"), ("local read", "read", "s"), ("synced read", "read", "l"))
-         for in_flight in (256, 1)]
+LOADS = [
+    Load(name, mode, consistency, in_flight)
+    for name, mode, consistency in (("write", "put", "s"), ("local read", "read", "s"), ("synced read", "read", "l"))
+    for in_flight in (256, 1)
+]
 Row = dict[str, float]
 Rows = dict[tuple[Load, str], list[Row]]  # the rounds, by load and side
 
@@ -51,6 +54,7 @@ def table(*lines: list[str]) -> str:
 def cells(rounds: list[Row]) -> list[str]:
     def median(column: str) -> str:
         return number(statistics.median(row[column] for row in rounds))
+
     rates = [row["rate"] for row in rounds]
     return [number(cpu_us(rounds)), median("rate"), f"{number(min(rates))} to {number(max(rates))}", median("p50_ms"), median("p99_ms")]
 
@@ -58,13 +62,23 @@ def cells(rounds: list[Row]) -> list[str]:
 def text(rows: Rows, memory: dict[str, dict[str, float]], busy: bool, facts: dict[str, str]) -> str:
     compiler = compiler_share([row for load in LOADS for row in rows[load, THEM]])
     facts = facts | {"the JVM's compiler": f"{100 * compiler:.0f} % of ZooKeeper's CPU time in the rounds"}
-    return (BUSY if busy else "") + (COLD if compiler > COMPILER_SHARE_COLD else "") + "\n".join([
-        table(["load", "in flight", "server", "CPU, µs", "a second", "its rounds", "p50, ms", "p99, ms"],
-              *([load.name, str(load.in_flight), side, *cells(rows[load, side])] for load in LOADS for side in (US, THEM))),
-        table(["resident memory of a member, MiB", US, THEM],
-              *([when, number(of[US] / 2**20), number(of[THEM] / 2**20)] for when, of in memory.items())),
-        table(["this run", ""], *([name, fact] for name, fact in facts.items())),
-    ])
+    return (
+        (BUSY if busy else "")
+        + (COLD if compiler > COMPILER_SHARE_COLD else "")
+        + "\n".join(
+            [
+                table(
+                    ["load", "in flight", "server", "CPU, µs", "a second", "its rounds", "p50, ms", "p99, ms"],
+                    *([load.name, str(load.in_flight), side, *cells(rows[load, side])] for load in LOADS for side in (US, THEM)),
+                ),
+                table(
+                    ["resident memory of a member, MiB", US, THEM],
+                    *([when, number(of[US] / 2**20), number(of[THEM] / 2**20)] for when, of in memory.items()),
+                ),
+                table(["this run", ""], *([name, fact] for name, fact in facts.items())),
+            ]
+        )
+    )
 
 
 def with_figures(page: str, figures: str) -> str:

@@ -1,4 +1,5 @@
 """Tests the calculations and the generated page of the comparison with ZooKeeper."""
+
 import os
 import time
 
@@ -9,8 +10,14 @@ from cluster import BenchError
 
 
 def row(cpu_seconds, rate, compiler_seconds=0):
-    return {"cpu_seconds": cpu_seconds, "compiler_seconds": compiler_seconds, "operations_total": 1000, "rate": rate,
-            "p50_ms": 0.1234, "p99_ms": 12.34}
+    return {
+        "cpu_seconds": cpu_seconds,
+        "compiler_seconds": compiler_seconds,
+        "operations_total": 1000,
+        "rate": rate,
+        "p50_ms": 0.1234,
+        "p99_ms": 12.34,
+    }
 
 
 def test_an_expensive_round_counts_for_the_cpu_time():

@@ -3,6 +3,7 @@
 
 It writes the licences for the static programs to DIRECTORY, and prints the packages' control fields by target as JSON, for sbom.py.
 """
+
 import json
 import re
 import subprocess

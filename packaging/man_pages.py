@@ -3,6 +3,7 @@
 
 MANUAL is the directory in which the manual will be installed.
 """
+
 import os
 import re
 import subprocess
@@ -30,8 +31,15 @@ def escape(text: str) -> str:
 def output(program: list[str], *args: str) -> str:
     if args[0] == "local":  # Under an emulator, the operator cannot start this program.
         program, args = [*program[:-1], str(Path(program[-1]).with_name("fairlead-local"))], args[1:]
-    text = subprocess.run([*program, *args], env={"PATH": os.environ["PATH"]}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, encoding="utf-8", check=True).stdout
+    text = subprocess.run(
+        [*program, *args],
+        env={"PATH": os.environ["PATH"]},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+        check=True,
+    ).stdout
     return re.sub(r"^(Usage: )?/.*/(?=fairlead-)", r"\1", text, flags=re.MULTILINE)  # CLI11 prints the program's path.
 
 

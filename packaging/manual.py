@@ -3,6 +3,7 @@
 
 A link to a file that is not copied, such as a test, becomes text with that file's path.
 """
+
 import re
 import shutil
 import subprocess
@@ -10,8 +11,20 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-CONTENTS = ["*.md", "LICENSE", "docs/**/*", "examples/**/*", "manifests/README.md", "manifests/argocd/*", "manifests/samples/**/*",
-            "charts/*/README.md", "charts/*/values.yaml", "packaging/*.yaml", "packaging/*.json", "packaging/fairlead.default"]
+CONTENTS = [
+    "*.md",
+    "LICENSE",
+    "docs/**/*",
+    "examples/**/*",
+    "manifests/README.md",
+    "manifests/argocd/*",
+    "manifests/samples/**/*",
+    "charts/*/README.md",
+    "charts/*/values.yaml",
+    "packaging/*.yaml",
+    "packaging/*.json",
+    "packaging/fairlead.default",
+]
 CODE_OR_LINK = re.compile(r"^```.*?^```$|\[(?P<text>[^\]]*)\]\((?![a-z]+:)(?P<path>[^)\s#]+)[^)\s]*\)", re.DOTALL | re.MULTILINE)
 
 

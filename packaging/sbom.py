@@ -4,6 +4,7 @@
 The images list the packages of their shared libraries. WORK/ARCH/packages.json, from licenses.py, lists those that were compiled in.
 TIME is a Unix timestamp. The output is reproducible.
 """
+
 import datetime
 import hashlib
 import json
@@ -59,8 +60,14 @@ class Sbom:
             name = path.rpartition("node_modules/")[2]
             if name and not package.get("dev") and "esbuild" not in name:
                 purls.append(purl := f"pkg:npm/{name}@{package['version']}")
-                self.components[purl] = {"type": "library", "bom-ref": purl, "name": name, "version": package["version"], "purl": purl,
-                                         "licenses": [{"expression": package["license"]}]}
+                self.components[purl] = {
+                    "type": "library",
+                    "bom-ref": purl,
+                    "name": name,
+                    "version": package["version"],
+                    "purl": purl,
+                    "licenses": [{"expression": package["license"]}],
+                }
         return purls
 
     def add_artifact(self, reference: str, component: Json, shared: Controls, programs: dict[str, tuple[bytes, Controls]]) -> None:
@@ -69,23 +76,42 @@ class Sbom:
         self.dependencies[reference] = sorted(map(self.add_package, shared))
         shared_sources = {source_of(control)[0] for control in shared}
         for name, (data, compiled_in) in sorted(programs.items()):
-            self.components[reference]["components"].append({"type": "application", "bom-ref": f"{reference}#{name}", "name": name,
-                                                             "version": self.version, "hashes": sha256(data), "licenses": LICENSES})
+            self.components[reference]["components"].append(
+                {
+                    "type": "application",
+                    "bom-ref": f"{reference}#{name}",
+                    "name": name,
+                    "version": self.version,
+                    "hashes": sha256(data),
+                    "licenses": LICENSES,
+                }
+            )
             self.dependencies[f"{reference}#{name}"] = sorted(
-                {self.add_package(control) for control in compiled_in if source_of(control)[0] not in shared_sources})
+                {self.add_package(control) for control in compiled_in if source_of(control)[0] not in shared_sources}
+            )
             if ALIASES.get(name, name) == "fairlead":
                 self.dependencies[f"{reference}#{name}"] += self.add_console_packages()
 
     def add_file(self, file: Path, programs: dict[str, bytes], compiled_in: dict[str, Controls]) -> None:
-        self.add_artifact(file.name, {"type": "file", "name": file.name, "hashes": sha256(file.read_bytes())}, [],
-                          {name: (data, compiled_in[f"static/{ALIASES.get(name, name)}"]) for name, data in programs.items()})
+        self.add_artifact(
+            file.name,
+            {"type": "file", "name": file.name, "hashes": sha256(file.read_bytes())},
+            [],
+            {name: (data, compiled_in[f"static/{ALIASES.get(name, name)}"]) for name, data in programs.items()},
+        )
 
     def add_image(self, image: Image, compiled_in: dict[str, Controls]) -> None:
         name = Path(image.names[0]).name.partition(":")[0]
-        shared = [fields(data.decode()) for path, data in image.files.items()
-                  if path.startswith(DPKG_STATUS_DIR) and not path.endswith(".md5sums")]
-        programs = {Path(path).name: (data, compiled_in[path.removeprefix("usr/local/")])
-                    for path, data in image.files.items() if path.startswith("usr/local/bin/")}
+        shared = [
+            fields(data.decode())
+            for path, data in image.files.items()
+            if path.startswith(DPKG_STATUS_DIR) and not path.endswith(".md5sums")
+        ]
+        programs = {
+            Path(path).name: (data, compiled_in[path.removeprefix("usr/local/")])
+            for path, data in image.files.items()
+            if path.startswith("usr/local/bin/")
+        }
         component = {"type": "container", "name": name, "version": self.version}
         self.add_artifact(f"image:{name}:{image.architecture}", component, shared, programs)
 
@@ -96,8 +122,14 @@ class Sbom:
             "components": [self.components[reference] for reference in sorted(self.components)],
             "dependencies": [{"ref": name, "dependsOn": on} for name, on in self.dependencies.items()],
         }
-        return {"$schema": "http://cyclonedx.org/schema/bom-1.6.schema.json", "bomFormat": "CycloneDX", "specVersion": "1.6",
-                "serialNumber": uuid.uuid5(uuid.NAMESPACE_OID, json.dumps(body)).urn, "version": 1, **body}
+        return {
+            "$schema": "http://cyclonedx.org/schema/bom-1.6.schema.json",
+            "bomFormat": "CycloneDX",
+            "specVersion": "1.6",
+            "serialNumber": uuid.uuid5(uuid.NAMESPACE_OID, json.dumps(body)).urn,
+            "version": 1,
+            **body,
+        }
 
 
 def main() -> None:
@@ -110,8 +142,11 @@ def main() -> None:
     for arch, packages in compiled_in.items():
         archive = Path(release, f"fairlead-{version}-linux-{arch}.tar.gz")
         with tarfile.open(archive) as tar:
-            programs = {Path(member.name).name: content(tar, member) for member in tar
-                        if member.isfile() and member.mode & 0o100 and member.name.count("/") == 1}
+            programs = {
+                Path(member.name).name: content(tar, member)
+                for member in tar
+                if member.isfile() and member.mode & 0o100 and member.name.count("/") == 1
+            }
         sbom.add_file(archive, programs, packages)
         without_aliases = {name: data for name, data in programs.items() if name not in ALIASES}
         sbom.add_file(Path(release, f"fairlead_{version}_{arch}.deb"), without_aliases, packages)

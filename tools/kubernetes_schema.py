@@ -5,6 +5,7 @@ The source is the stable API of the Kubernetes version in e2e/kube/modules (k8s.
 Each message lists its fields by number, separated by spaces, as NAME SHAPE TYPE. The shape is ":" for a single value, "?" for one
 that is omitted if empty, "*" for a list and "=" for a map. An inlined message has no name, and strings and integers have no type.
 """
+
 import json
 import re
 import subprocess
@@ -36,8 +37,12 @@ def messages(directory: Path) -> Iterator[tuple[str, str]]:
     go = "".join(path.read_text() for path in directory.glob("types*.go"))
     structs = dict(re.findall(r"^type (\w+) struct \{\n(.*?)^\}", go, re.M | re.S))
     for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", (directory / "generated.proto").read_text(), re.M | re.S):
-        tags = {number: (name, "omitempty" in options and "*" not in declaration) for declaration, name, options, number
-                in re.findall(r'^\t(\w.*)`json:"([^",]*)([^"]*)".*protobuf:"\w+,(\d+)', structs.get(message, ""), re.M)}
+        tags = {
+            number: (name, "omitempty" in options and "*" not in declaration)
+            for declaration, name, options, number in re.findall(
+                r'^\t(\w.*)`json:"([^",]*)([^"]*)".*protobuf:"\w+,(\d+)', structs.get(message, ""), re.M
+            )
+        }
         fields = {}
         for label, declared, name, number in re.findall(r"^  (optional|repeated|map<string,) ([\w.]+)>? (\w+) = (\d+)", body, re.M):
             json_name, omit_empty = tags.get(number, (name, False))

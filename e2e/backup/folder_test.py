@@ -1,4 +1,5 @@
 """Tests backups to a local directory, as an unprivileged user."""
+
 import json
 import os
 import pathlib
@@ -20,8 +21,17 @@ class Client:
             os.chown(path, USER, -1)
 
     def run(self, line, error=None):
-        result = run("./fairleadctl", "--endpoints", self.url, "--dial-timeout=60s", "--command-timeout=60s", *line.split(),
-                     cwd=self.work, user=USER, code=None)
+        result = run(
+            "./fairleadctl",
+            "--endpoints",
+            self.url,
+            "--dial-timeout=60s",
+            "--command-timeout=60s",
+            *line.split(),
+            cwd=self.work,
+            user=USER,
+            code=None,
+        )
         assert result.returncode == 0 if error is None else result.returncode != 0 and error in result.stderr, result
         return result
 
@@ -45,11 +55,15 @@ def corrupt(path):
 
 
 def test_flags_that_would_be_ignored_are_rejected(client):
-    for flags, error in (("a.db --encryption-key-file key", "cannot be encrypted"),
-                         ("a.db --data-dir data --encryption-key-file key", "cannot be encrypted"),
-                         ("--to store --encryption-key-file=", "is empty"), ("--to store --name=", "is empty"),
-                         ("--to s3://bucket --s3-endpoint=", "is empty"), ("a.db --s3-region north", "local path"),
-                         (f"--to bucket/prefix --s3-endpoint {client.url}", "local path")):
+    for flags, error in (
+        ("a.db --encryption-key-file key", "cannot be encrypted"),
+        ("a.db --data-dir data --encryption-key-file key", "cannot be encrypted"),
+        ("--to store --encryption-key-file=", "is empty"),
+        ("--to store --name=", "is empty"),
+        ("--to s3://bucket --s3-endpoint=", "is empty"),
+        ("a.db --s3-region north", "local path"),
+        (f"--to bucket/prefix --s3-endpoint {client.url}", "local path"),
+    ):
         client.run(f"snapshot save {flags}", error)
     assert sorted(os.listdir(client.work)) == ["fairleadctl", "key"]
     assert "--name has no effect" in client.run("snapshot save a.db --name prod").stderr
@@ -106,14 +120,27 @@ def test_an_unreadable_manifest_affects_only_its_own_backup(client):
 
 def test_empty_and_ineffective_flags_of_other_commands(client):
     client.save()
-    for line in ("snapshot restore store --data-dir=", "snapshot restore store --name=", "snapshot restore store --backup-name=",
-                 "snapshot save file --data-dir=", "defrag --data-dir=", "check perf --prefix=",
-                 f"make-mirror {client.url} --dest-cacert=", f"make-mirror {client.url} --prefix=a --dest-prefix="):
+    for line in (
+        "snapshot restore store --data-dir=",
+        "snapshot restore store --name=",
+        "snapshot restore store --backup-name=",
+        "snapshot save file --data-dir=",
+        "defrag --data-dir=",
+        "check perf --prefix=",
+        f"make-mirror {client.url} --dest-cacert=",
+        f"make-mirror {client.url} --prefix=a --dest-prefix=",
+    ):
         client.run(line, "is empty. Give it a value")
     assert not list(client.work.glob("*.etcd"))
     v2 = fairleadctl("v2", "--endpoints", client.url, "rm", "key", "--with-value=", code=None)
     assert v2.returncode != 0 and "is empty" in v2.stderr, v2
-    for line in ("get a --user=", "get a --password=p", "user add u --no-password --new-user-password=p",
-                 "snapshot list store --s3-region=r", "get a --discovery-srv-name=n", "get a --cacert=key"):
+    for line in (
+        "get a --user=",
+        "get a --password=p",
+        "user add u --no-password --new-user-password=p",
+        "snapshot list store --s3-region=r",
+        "get a --discovery-srv-name=n",
+        "get a --cacert=key",
+    ):
         assert "Warning: " + line.split()[-1].split("=")[0] in client.run(line).stderr, line
     assert not client.run("get a").stderr

@@ -16,16 +16,36 @@ each_variant = pytest.mark.parametrize("chart, variant", [(chart, name) for char
 
 # Each value must be rejected with a message that contains the given text.
 REFUSED = {
-    OPERATOR: {"replcas=3": "replcas", "image.tg=1": "tg", "crds.instal=false": "instal", "podMonitor.label=x": "label",
-               "replicas=two": "/replicas", "watchNamespace=1": "/watchNamespace", "image.repository=": "/image/repository",
-               "imagePullSecrets[0]=registry": "/imagePullSecrets/0", "imagePullSecrets[0].nme=registry": "nme",
-               "networkPolicy.metricsFrom[0].podSelectr.x=1": "podSelectr", "resources.request.cpu=1": "request",
-               "tolerations[0].operater=Exists": "operater"},
-    CLUSTER: {"spec.replcas=3": "replcas", "replicas=3": "replicas", "spec.replicas=8": "/spec/replicas", "spec.storage.sise=1Gi": "sise",
-              "spec.storage.size=1GB": "/spec/storage/size", "spec.autoCompaction.mode=Revision": "retention",
-              "spec.storage.reclaim=Keep": "/spec/storage/reclaim", "proxy.enabled=yes": "/proxy/enabled", "proxy.arg[0]=x": "arg",
-              "networkPolicy.clientsFrom[0].x=1": "x", "dashboard.enable=true": "enable", "name=Demo": "'Demo' cannot be the name",
-              "backupSchedules.a.schedule=@daily": "spec.backup.store", "backupSchedules.a.shedule=x": "shedule"},
+    OPERATOR: {
+        "replcas=3": "replcas",
+        "image.tg=1": "tg",
+        "crds.instal=false": "instal",
+        "podMonitor.label=x": "label",
+        "replicas=two": "/replicas",
+        "watchNamespace=1": "/watchNamespace",
+        "image.repository=": "/image/repository",
+        "imagePullSecrets[0]=registry": "/imagePullSecrets/0",
+        "imagePullSecrets[0].nme=registry": "nme",
+        "networkPolicy.metricsFrom[0].podSelectr.x=1": "podSelectr",
+        "resources.request.cpu=1": "request",
+        "tolerations[0].operater=Exists": "operater",
+    },
+    CLUSTER: {
+        "spec.replcas=3": "replcas",
+        "replicas=3": "replicas",
+        "spec.replicas=8": "/spec/replicas",
+        "spec.storage.sise=1Gi": "sise",
+        "spec.storage.size=1GB": "/spec/storage/size",
+        "spec.autoCompaction.mode=Revision": "retention",
+        "spec.storage.reclaim=Keep": "/spec/storage/reclaim",
+        "proxy.enabled=yes": "/proxy/enabled",
+        "proxy.arg[0]=x": "arg",
+        "networkPolicy.clientsFrom[0].x=1": "x",
+        "dashboard.enable=true": "enable",
+        "name=Demo": "'Demo' cannot be the name",
+        "backupSchedules.a.schedule=@daily": "spec.backup.store",
+        "backupSchedules.a.shedule=x": "shedule",
+    },
 }
 
 
@@ -44,6 +64,7 @@ def test_refuses_unknown_and_wrong_values(chart, value):
 @each_chart
 def test_lists_every_value(chart):
     """values.yaml and the schema have the same keys, so that neither is forgotten. The cluster's spec is that of the CRD."""
+
     def compare(values: Json, schema: Json, at: str) -> None:
         fields = schema.get("properties", {})
         if values and fields:
@@ -57,11 +78,17 @@ def test_lists_every_value(chart):
 
 
 # These objects have existed since the first release. Upgrades with `kubectl apply` depend on their names.
-STABLE_OBJECTS = {("Namespace", "fairlead-system"), ("ServiceAccount", "fairlead-operator"), ("Deployment", "fairlead-operator"),
-            ("ClusterRole", "fairlead-operator"), ("ClusterRoleBinding", "fairlead-operator"),
-            ("Role", "fairlead-operator-leader"), ("RoleBinding", "fairlead-operator-leader"),
-            ("ValidatingAdmissionPolicy", "fairlead-deletion-protection"),
-            ("ValidatingAdmissionPolicyBinding", "fairlead-deletion-protection")}
+STABLE_OBJECTS = {
+    ("Namespace", "fairlead-system"),
+    ("ServiceAccount", "fairlead-operator"),
+    ("Deployment", "fairlead-operator"),
+    ("ClusterRole", "fairlead-operator"),
+    ("ClusterRoleBinding", "fairlead-operator"),
+    ("Role", "fairlead-operator-leader"),
+    ("RoleBinding", "fairlead-operator-leader"),
+    ("ValidatingAdmissionPolicy", "fairlead-deletion-protection"),
+    ("ValidatingAdmissionPolicyBinding", "fairlead-deletion-protection"),
+}
 
 
 def containers(body: Json) -> list[Json]:
@@ -76,8 +103,11 @@ def check_workload(body: Json) -> None:
     assert "fairlead.io/cluster" not in labels, "the Services of the cluster would select it"
     assert spec["securityContext"]["runAsNonRoot"] and spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
     for container in containers(body):
-        assert container["securityContext"] == {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True,
-                                                "capabilities": {"drop": ["ALL"]}}
+        assert container["securityContext"] == {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        }
 
 
 @each_variant
@@ -113,7 +143,9 @@ def test_one_value_sets_the_registry():
     assert images(OPERATOR) == {f"localhost/{name}:{version}" for name in ("fairlead-operator", "fairlead")}
     assert images(OPERATOR, mirror) == {f"registry.example.com/mirror/{name}:{version}" for name in ("fairlead-operator", "fairlead")}
     assert images(OPERATOR, mirror, "--set=image.registry=a,image.tag=dev,serverImage=team/x:1") == {
-        "a/fairlead-operator:dev", "registry.example.com/mirror/team/x:1"}
+        "a/fairlead-operator:dev",
+        "registry.example.com/mirror/team/x:1",
+    }
     assert images(OPERATOR, "--set=imageRegistry=") == {f"{name}:{version}" for name in ("fairlead-operator", "fairlead")}
     for image in ("localhost/x:1", "registry:5000/x:1", "example.com/team/x:1"):
         assert image in images(OPERATOR, mirror, f"--set=serverImage={image}")
@@ -147,6 +179,7 @@ def test_proxies_follow_the_members():
 
 def test_proxies_use_tls_where_members_do():
     """Proxies use TLS exactly when the members do, including when spec.tls is an empty object."""
+
     def endpoint(*flags: str) -> str:
         text = template(CLUSTER, "--set=proxy.enabled=true", *flags)
         (found,) = re.findall(r"--endpoints=(https?):", text)
@@ -162,8 +195,11 @@ def test_proxies_use_tls_where_members_do():
 
 
 def kept(chart: str, *flags: str) -> set[str]:
-    return {body["kind"] for body in objects(template(chart, *flags))
-            if body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") == "keep"}
+    return {
+        body["kind"]
+        for body in objects(template(chart, *flags))
+        if body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") == "keep"
+    }
 
 
 def test_uninstall_keeps_clusters_and_crds():
@@ -187,11 +223,13 @@ def test_manifests_and_charts_are_the_same():
 
 def test_all_kinds_have_the_same_store_schema():
     """The operator copies stores and sources from kind to kind: a field that one of them lacks would be dropped."""
+
     def fields(schema: Json) -> Json:
         return {key: fields(value) if isinstance(value, dict) else value for key, value in schema.items() if key != "description"}
 
-    cluster, backup, schedule, restore = (fields(spec_of(f"fairlead{kind}"))["properties"]
-                                          for kind in ("clusters", "backups", "backupschedules", "restores"))
+    cluster, backup, schedule, restore = (
+        fields(spec_of(f"fairlead{kind}"))["properties"] for kind in ("clusters", "backups", "backupschedules", "restores")
+    )
     assert cluster["backup"]["properties"]["store"] == backup["store"] == schedule["store"] == restore["source"]["properties"]["store"]
     assert cluster["bootstrap"]["properties"]["restore"]["properties"].items() <= restore.items()
 

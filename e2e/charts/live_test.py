@@ -59,8 +59,10 @@ def cluster_is(uid: str, replicas: int) -> None:
     assert uid_of(body) == uid, "it is another cluster"
     assert body["spec"]["replicas"] == replicas, body["spec"]
     if pods_run():
-        wait_for("the cluster", lambda: is_true(USER.get("flc", "demo"), "Ready") and
-                 len(USER.all("pods", "fairlead.io/cluster=demo")) == replicas)
+        wait_for(
+            "the cluster",
+            lambda: is_true(USER.get("flc", "demo"), "Ready") and len(USER.all("pods", "fairlead.io/cluster=demo")) == replicas,
+        )
 
 
 def uid() -> str:
@@ -157,8 +159,12 @@ def replace_all_members() -> None:
     assert through_proxy("put", "greeting", "again") == "OK"
     assert proxy_restarts() == before, "a proxy was restarted"
     USER("delete", "--timeout=3m", "flr,flbs,flb,jobs", "--all")
-    USER("delete", "--timeout=3m", "pvc", *(set(USER("get", "pvc", "-o", "jsonpath={.items[*].metadata.name}").split())
-                                            - {f"data-{name}" for name in cluster.pods()}))
+    USER(
+        "delete",
+        "--timeout=3m",
+        "pvc",
+        *(set(USER("get", "pvc", "-o", "jsonpath={.items[*].metadata.name}").split()) - {f"data-{name}" for name in cluster.pods()}),
+    )
 
 
 def upgrade_crds() -> None:

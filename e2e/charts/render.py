@@ -7,6 +7,7 @@
 
 `./dev test charts --rewrite` runs it.
 """
+
 import json
 import pathlib
 import re

@@ -14,8 +14,14 @@ import yaml
 from helm import ROOT, Json
 
 META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
-TYPES: dict[str, tuple[type, ...]] = {"object": (dict,), "array": (list,), "string": (str,), "boolean": (bool,), "integer": (int,),
-                                      "number": (int, float)}
+TYPES: dict[str, tuple[type, ...]] = {
+    "object": (dict,),
+    "array": (list,),
+    "string": (str,),
+    "boolean": (bool,),
+    "integer": (int,),
+    "number": (int, float),
+}
 
 
 @functools.cache

@@ -1,4 +1,5 @@
 """Tests three members with mutual TLS through fairleadctl and HTTPS."""
+
 import concurrent.futures
 import dataclasses
 import secrets
@@ -94,6 +95,7 @@ def test_failover_needs_no_timeout_and_fails_no_request(work, pki, size):
     def client(member):
         def post(method, **body):
             return member.request("POST", f"/v3/{method}", body, headers={"Grpc-Metadata-hasleader": "true"}, timeout=45).check().json()
+
         writes, last = 0, False
         while not last:
             last = killed.is_set()
@@ -129,6 +131,7 @@ def test_leases_expire_and_are_revoked_after_a_failover(cluster):
         lease = ctl(cluster, "lease", "grant", ttl).split()[1]
         ctl(cluster, "put", key, "alive", "--lease", lease)
         return lease
+
     lease = put_with_lease("long", "3600")
     wait_for("a put before its lease expires", lambda: put_with_lease("short", "3"))
     kill_leader(cluster)
@@ -160,8 +163,13 @@ def test_a_waiter_that_lost_its_key_does_not_become_the_owner(cluster, method, r
 
 def test_rollback_skips_locks_and_names_a_key_without_history(cluster):
     lease = ctl(cluster, "lease", "grant", "3600").split()[1]
-    for line in (f"put app/released 1 --lease {lease}", "put app/setting good", "put app/setting bad", "del app/released",
-                 f"put app/held 1 --lease {lease}"):
+    for line in (
+        f"put app/released 1 --lease {lease}",
+        "put app/setting good",
+        "put app/setting bad",
+        "del app/released",
+        f"put app/held 1 --lease {lease}",
+    ):
         ctl(cluster, *line.split())
     rollback = ("rollback", "--prefix=app/", "--to-rev=3")
     assert '"app/held", "app/released"' in ctl(cluster, *rollback)
@@ -194,8 +202,21 @@ def test_an_encrypted_backup_restores_a_lost_cluster(cluster):
     for member in cluster:
         member.kill()
         shutil.rmtree(member.data)
-        ctl(member, "snapshot", "restore", store, key, "--name", member.name, "--data-dir", member.data,
-            "--initial-cluster", cluster.initial_cluster, "--initial-advertise-peer-urls", member.peer_url)
+        ctl(
+            member,
+            "snapshot",
+            "restore",
+            store,
+            key,
+            "--name",
+            member.name,
+            "--data-dir",
+            member.data,
+            "--initial-cluster",
+            cluster.initial_cluster,
+            "--initial-advertise-peer-urls",
+            member.peer_url,
+        )
     cluster.start()
     assert [get(member, "key") for member in cluster] == ["saved"] * 3
     assert cluster[2].request("GET", "/v2/keys/color?quorum=true").check().json()["node"]["value"] == "red"

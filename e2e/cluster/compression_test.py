@@ -1,4 +1,5 @@
 """Tests the compression of data files: the flag, defragmentation, snapshots between members and restored data."""
+
 import shutil
 
 from harness import Cluster, Member, fairleadctl, wait_for
@@ -74,8 +75,17 @@ def test_restored_data_is_compressed_by_offline_defragmentation(work, member):
     member.ctl("snapshot", "save", work / "snapshot")
     member.kill()
     shutil.rmtree(member.data)
-    fairleadctl("snapshot", "restore", work / "snapshot", "--data-dir", member.data, "--initial-cluster", member.initial_cluster,
-                "--initial-advertise-peer-urls", member.peer_url)
+    fairleadctl(
+        "snapshot",
+        "restore",
+        work / "snapshot",
+        "--data-dir",
+        member.data,
+        "--initial-cluster",
+        member.initial_cluster,
+        "--initial-advertise-peer-urls",
+        member.peer_url,
+    )
     fairleadctl("defrag", "--data-dir", member.data)
     assert disk_bytes(member) > BYTES, "an older release must still be able to read the directory"
     wait_for_level(member.start())

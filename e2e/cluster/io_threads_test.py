@@ -49,16 +49,29 @@ def test_a_cluster_with_tls_loses_its_leader_and_shuts_down_under_load(work, pki
     curl = ["curl", "-sSN", "--http2", "--cacert", tls.ca, "-d"]
     watches = {
         "blue": Process(work / "grpc.log", programs.FAIRLEADCTL, *follower.client_flags(), "watch", "color", "--rev=1").spawn(),
-        b64("blue"): Process(work / "json.log", *curl, json.dumps({"create_request": {"key": b64("color"), "start_revision": 1}}),
-                             f"{follower.url}/v3/watch").spawn(),
+        b64("blue"): Process(
+            work / "json.log", *curl, json.dumps({"create_request": {"key": b64("color"), "start_revision": 1}}), f"{follower.url}/v3/watch"
+        ).spawn(),
     }
 
     def start_load():
         def puts():
             return follower.metrics()["etcd_mvcc_put_total"]
+
         enough = puts() + 2000
-        load = Process(work / "load.log", programs.BIN / "fairlead-bench", "put", "--endpoints", ",".join(m.address for m in cluster),
-                       "--cacert", tls.ca, "--in-flight", 32, "--seconds", 120).spawn()
+        load = Process(
+            work / "load.log",
+            programs.BIN / "fairlead-bench",
+            "put",
+            "--endpoints",
+            ",".join(m.address for m in cluster),
+            "--cacert",
+            tls.ca,
+            "--in-flight",
+            32,
+            "--seconds",
+            120,
+        ).spawn()
         load.wait_until("2,000 puts", lambda: puts() >= enough)
         return load
 

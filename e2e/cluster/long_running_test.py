@@ -1,4 +1,5 @@
 """Tests lock, elect, watch, lease keep-alive and make-mirror of fairleadctl under faults."""
+
 import contextlib
 import os
 import pty
@@ -43,10 +44,14 @@ def watch_responses(member):
     return sum(count for name, count in member.metrics().items() if re.match('grpc_server_msg_sent_total{.*grpc_method="Watch"', name))
 
 
-@pytest.mark.parametrize(("ttl", "fault"), [
-    pytest.param(3600, lambda member: ctl(member, "lease", "revoke", ctl(member, "lease", "list").split()[-1]), id="lease revoked"),
-    pytest.param(3600, lambda member: ctl(member, "del", "job/", "--prefix"), id="key deleted"),
-    pytest.param(8, Member.kill, id="member killed")])
+@pytest.mark.parametrize(
+    ("ttl", "fault"),
+    [
+        pytest.param(3600, lambda member: ctl(member, "lease", "revoke", ctl(member, "lease", "list").split()[-1]), id="lease revoked"),
+        pytest.param(3600, lambda member: ctl(member, "del", "job/", "--prefix"), id="key deleted"),
+        pytest.param(8, Member.kill, id="member killed"),
+    ],
+)
 def test_a_lost_lock_kills_the_command_and_its_children(member, ttl, fault):
     with running(command(member, "lock", f"--ttl={ttl}", "job", *IGNORES_SIGTERM)) as holder:
         child = child_of(holder)
@@ -86,8 +91,13 @@ def test_an_interactive_command_has_the_terminal_and_job_control(member):
         os.execvpe("bash", ["bash", "--norc", "--noediting", "+o", "history"], {"PATH": os.defpath, "PS1": "status:$? "})
     with open(fd, "r+b", buffering=0) as terminal:
         for pipe in ("", " | cat"):
-            for typed, shown in ((f"{line}{pipe}\n", r"ready:\d"), ("one\n", "got:one"), ("\x1a", "status:148"),
-                                 ("fg\ntwo\n", "got:two"), ("\x03", r"exit status 130[\s\S]*status:\d")):
+            for typed, shown in (
+                (f"{line}{pipe}\n", r"ready:\d"),
+                ("one\n", "got:one"),
+                ("\x1a", "status:148"),
+                ("fg\ntwo\n", "got:two"),
+                ("\x03", r"exit status 130[\s\S]*status:\d"),
+            ):
                 terminal.write(typed.encode())
                 read_until(terminal, shown)
     os.waitpid(shell, 0)

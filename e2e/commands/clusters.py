@@ -1,4 +1,5 @@
 """Starts and inspects the clusters that the tests of e2e/commands/plan.md use."""
+
 import re
 import secrets
 from typing import Any
@@ -9,15 +10,19 @@ from machines import Command, Lab, Machine, must_match
 THREE = "infra0=http://10.0.1.10:2380,infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380"
 CLIENT_URLS = [f"http://10.0.1.{n}:2379" for n in (10, 11, 12)]
 PEER_URLS = [f"http://10.0.1.{n}:2380" for n in (10, 11, 12)]
-TLS_SERVER = ("etcd --listen-client-urls https://127.0.0.1:3379 --advertise-client-urls https://127.0.0.1:3379 "
-              "--cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth")
+TLS_SERVER = (
+    "etcd --listen-client-urls https://127.0.0.1:3379 --advertise-client-urls https://127.0.0.1:3379 "
+    "--cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth"
+)
 TLS_CLIENT = "--endpoints https://127.0.0.1:3379 --cert client.crt --key client.key --cacert ca.crt"
 
 
 def as_member(line: str, number: int) -> str:
     """Adapts infra0's command line to another member. The list of all members stays unchanged."""
-    return " ".join(word if "infra1=" in word else word.replace("infra0", f"infra{number}").replace("10.0.1.10", f"10.0.1.{10 + number}")
-                    for word in line.split(" "))
+    return " ".join(
+        word if "infra1=" in word else word.replace("infra0", f"infra{number}").replace("10.0.1.10", f"10.0.1.{10 + number}")
+        for word in line.split(" ")
+    )
 
 
 def wait_ready(server: Command, flags: str = "") -> Command:
@@ -46,8 +51,10 @@ def start_three(lab: Lab, line: str, flags: str = "") -> list[Command]:
 
 
 def member_line(flags: str = f"--initial-cluster {THREE}") -> str:
-    return ("etcd --name infra0 --listen-peer-urls http://10.0.1.10:2380 --initial-advertise-peer-urls http://10.0.1.10:2380 "
-            f"--listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379 {flags}")
+    return (
+        "etcd --name infra0 --listen-peer-urls http://10.0.1.10:2380 --initial-advertise-peer-urls http://10.0.1.10:2380 "
+        f"--listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379 {flags}"
+    )
 
 
 def start_static(lab: Lab) -> list[Command]:
@@ -70,7 +77,8 @@ def assert_members(machine: Machine, peer_urls: list[str], flags: str = "") -> N
     """Asserts that the members are infra0, infra1 and so on, with these peer URLs."""
     wait_for("the names of all members", lambda: "" not in members(machine, flags))
     assert {name: member["peerURLs"] for name, member in members(machine, flags).items()} == {
-        f"infra{n}": [url] for n, url in enumerate(peer_urls)}
+        f"infra{n}": [url] for n, url in enumerate(peer_urls)
+    }
 
 
 def assert_replicates(writer: Machine, *readers: Machine, flags: str = "") -> None:
@@ -106,9 +114,11 @@ def watching(machine: Machine, line: str) -> Command:
 
 def change_members(machine: Machine, line: str) -> Command:
     """Members can be added or removed when the others have been connected for five seconds."""
+
     def attempt() -> Command | None:
         done = machine.run(line, None)
         return None if "unhealthy cluster" in done.err else done
+
     return wait_for(f"a healthy cluster for: {line}", attempt).exits(0)
 
 
@@ -124,8 +134,9 @@ def join(lab: Lab, number: int, printed: str, line: str) -> Command:
 def registry(lab: Lab, url: str = "http://0.0.0.0:80", flags: str = "") -> Machine:
     """Starts the discovery cluster at myetcd.local and sets a new $TOKEN."""
     lab.variables["TOKEN"] = secrets.token_hex(16)
-    return wait_ready(lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 "
-                                + flags)).machine
+    return wait_ready(
+        lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 " + flags)
+    ).machine
 
 
 def start_by_url(lab: Lab) -> None:
@@ -144,8 +155,10 @@ def registered(lab: Lab) -> list[str]:
 def assert_forwards(lab: Lab, proxy: Command, url: str) -> None:
     """Asserts that a v2 write to this URL of the proxy reaches infra1."""
     value = f"value-{len(lab.processes)}"
-    wait_for(f"a write through: {proxy.line}",
-          lambda: not proxy.running() or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"))
+    wait_for(
+        f"a write through: {proxy.line}",
+        lambda: not proxy.running() or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"),
+    )
     assert proxy.running(), f"exited early: {proxy.line}"
     assert lab[1].run("curl 'http://127.0.0.1:2379/v2/keys/forwarded?quorum=true'").json["node"]["value"] == value
 

@@ -1,4 +1,5 @@
 """Passes each row of e2e/commands/plan.md to its test: the row `member-add` runs test_member_add(lab, LINE...)."""
+
 import inspect
 import re
 from collections.abc import Generator
@@ -25,8 +26,12 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         text = " ".join(row.lines)
         both = re.search(r"\betcd[cu]tl\b", text) and not re.search(r"\betcdctl (snapshot restore|backup)", text)
         clients = ["etcdctl", "fairleadctl"] if both else ["fairleadctl"]
-        metafunc.parametrize(["row", *inspect.signature(metafunc.function).parameters], [(row, client, *row.lines) for client in clients],
-                             indirect=["lab"], ids=clients)
+        metafunc.parametrize(
+            ["row", *inspect.signature(metafunc.function).parameters],
+            [(row, client, *row.lines) for client in clients],
+            indirect=["lab"],
+            ids=clients,
+        )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> None:

@@ -2,6 +2,7 @@
 
 Each machine is a network namespace with a working directory. A private bridge, 10.0.1.0/24, connects them, and there is no other route.
 """
+
 import json
 import pathlib
 import re
@@ -32,8 +33,22 @@ class Command(Process):
         self.machine, self.line = machine, line
         self.out_path = lab.folder / "output" / f"{len(lab.processes)}.out"
         with self.out_path.open("a") as out:
-            super().__init__(self.out_path.with_suffix(".err"), *machine.enter, "env", "-C", machine.folder, "bash", "-o", "pipefail",
-                             "-c", line, env=lab.variables, group=True, stdin=subprocess.PIPE, stdout=out)
+            super().__init__(
+                self.out_path.with_suffix(".err"),
+                *machine.enter,
+                "env",
+                "-C",
+                machine.folder,
+                "bash",
+                "-o",
+                "pipefail",
+                "-c",
+                line,
+                env=lab.variables,
+                group=True,
+                stdin=subprocess.PIPE,
+                stdout=out,
+            )
             self.spawn()
         self.name = line
         lab.processes.append(self)
@@ -131,11 +146,21 @@ class Lab:
         for name, program in programs.items():
             (folder / "bin" / name).symlink_to(program)
         (folder / ".curlrc").write_text(CURLRC)
-        self.variables = {"PATH": f"{folder}/bin:{SYSTEM_PATH}", "HOME": str(folder), "LC_ALL": "C",
-                          "ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}  # the machine may be busy
+        self.variables = {
+            "PATH": f"{folder}/bin:{SYSTEM_PATH}",
+            "HOME": str(folder),
+            "LC_ALL": "C",
+            "ETCDCTL_COMMAND_TIMEOUT": "60s",
+            "ETCDCTL_DIAL_TIMEOUT": "60s",
+        }  # the machine may be busy
         # Without a MAC address of its own a bridge takes the lowest of its ports, and a new machine would outdate the others' ARP caches.
-        ip(self.enter, "link set lo up", "link add lab address 02:00:00:00:01:01 type bridge", f"address add {NAME_SERVER}/24 dev lab",
-           "link set lab up")
+        ip(
+            self.enter,
+            "link set lo up",
+            "link add lab address 02:00:00:00:01:01 type bridge",
+            f"address add {NAME_SERVER}/24 dev lab",
+            "link set lab up",
+        )
         self.replace_file("/etc/resolv.conf", f"nameserver {NAME_SERVER}\n")
         self.replace_file("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in NAMES.items()))
 
@@ -153,10 +178,21 @@ class Lab:
     def name_server(self, services: dict[str, int]) -> None:
         """Starts dnsmasq with A records for infra0..2.example.com and SRV records for each service and port."""
         records = [f"--host-record=infra{n}.example.com,{self[n].address}" for n in range(3)]
-        records += [f"--srv-host={service}._tcp.example.com,infra{n}.example.com,{port}"
-                    for service, port in services.items() for n in range(3)]
-        Process(self.folder / "dnsmasq.log", *self.enter, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-                "--local=/#/", *records, env=self.variables).spawn()
+        records += [
+            f"--srv-host={service}._tcp.example.com,infra{n}.example.com,{port}" for service, port in services.items() for n in range(3)
+        ]
+        Process(
+            self.folder / "dnsmasq.log",
+            *self.enter,
+            "dnsmasq",
+            "--no-daemon",
+            "--conf-file=/dev/null",
+            "--no-resolv",
+            "--no-hosts",
+            "--local=/#/",
+            *records,
+            env=self.variables,
+        ).spawn()
         self[0].retry("getent hosts infra0.example.com")
 
     def certificates(self, *numbers: int) -> None:

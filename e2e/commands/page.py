@@ -1,4 +1,5 @@
 """page.py [ROW...]: parses e2e/commands/plan.md, checks it against the tests, and prints the section of each selected row."""
+
 import ast
 import dataclasses
 import difflib

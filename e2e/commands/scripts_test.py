@@ -1,4 +1,5 @@
 """Sections 5 and 6: rows whose line runs another test suite."""
+
 import os
 import signal
 

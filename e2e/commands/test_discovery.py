@@ -1,4 +1,5 @@
 """Section 1: discovery."""
+
 import signal
 
 from clusters import (

@@ -1,4 +1,5 @@
 """Section 2: changes of a running cluster."""
+
 import re
 import signal
 
@@ -30,8 +31,11 @@ def test_member_add(lab, add, etcd):
     start_static(lab)
     lab[0].run("etcdctl put foo bar")
     printed = change_members(lab[0], add).out
-    found = must_match(printed, rf'Member +(\w+) added to cluster {cluster_id(lab[0])}\n\nETCD_NAME="infra3"\nETCD_INITIAL_CLUSTER="(.*)"\n'
-                          rf'ETCD_INITIAL_ADVERTISE_PEER_URLS="{re.escape(FOURTH)}"\nETCD_INITIAL_CLUSTER_STATE="existing"\n')
+    found = must_match(
+        printed,
+        rf'Member +(\w+) added to cluster {cluster_id(lab[0])}\n\nETCD_NAME="infra3"\nETCD_INITIAL_CLUSTER="(.*)"\n'
+        rf'ETCD_INITIAL_ADVERTISE_PEER_URLS="{re.escape(FOURTH)}"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
+    )
     assert sorted(found[2].split(",")) == [*THREE.split(","), f"infra3={FOURTH}"]
     wait_ready(join(lab, 3, printed, etcd))
     assert_members(lab[3], [*PEER_URLS, FOURTH])
@@ -72,7 +76,9 @@ def test_member_list(lab, member_list):
     start_static(lab)
     rows = [[member_id(lab[0], f"infra{n}"), "started", f"infra{n}", PEER_URLS[n], CLIENT_URLS[n], "false"] for n in range(3)]
     assert table(lab[0].out(member_list)) == [
-        ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"], *sorted(rows, key=lambda row: int(row[0], 16))]
+        ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
+        *sorted(rows, key=lambda row: int(row[0], 16)),
+    ]
 
 
 def test_force_new_cluster(lab, copy, etcd):

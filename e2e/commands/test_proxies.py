@@ -1,4 +1,5 @@
 """Section 1: proxies."""
+
 import re
 import signal
 
@@ -58,8 +59,9 @@ def test_proxy(lab, etcd, put):
     writes_to(lab[3])
     for n in range(3):
         lab.variables["ID"] = member_id(lab[3], f"infra{n}")
-        wait_for(f"the removal of infra{n}",
-                 lambda n=n: lab[3].run("etcdctl member remove $ID", None) and f"infra{n}" not in members(lab[3]))
+        wait_for(
+            f"the removal of infra{n}", lambda n=n: lab[3].run("etcdctl member remove $ID", None) and f"infra{n}" not in members(lab[3])
+        )
         servers[n].exits(None)
     writes_to(lab[3])
     proxy.end_with(signal.SIGTERM)
@@ -120,8 +122,10 @@ def test_grpc_proxy_namespace(lab, etcd, put, get):
 def test_grpc_proxy_watches(lab, etcd, watch):
     here = start_proxy_and_member(lab, etcd)
     clients = [here.start(watch) for _ in range(3)]
-    wait_for("two watchers that share the third's watch",
-          lambda: metric(here, "etcd_grpc_proxy_watchers_coalescing_total", "http://127.0.0.1:23790/proxy/metrics") == 2)
+    wait_for(
+        "two watchers that share the third's watch",
+        lambda: metric(here, "etcd_grpc_proxy_watchers_coalescing_total", "http://127.0.0.1:23790/proxy/metrics") == 2,
+    )
     wait_for("one watcher in the cluster", lambda: metric(lab[0], "etcd_debugging_mvcc_watcher_total") == 1)
     lab[0].run("etcdctl put foo one && etcdctl put foo two")
     for client in clients:
@@ -164,8 +168,7 @@ def test_grpc_proxy_tls(lab, etcd, put):
     here = start_with_tls(lab)
     wait_ready(here.start(etcd), TLS_CLIENT.replace("3379", "23790"))
     without = put.replace("--cert client.crt --key client.key", "")
-    assert not here.succeeds(f"ETCDCTL_COMMAND_TIMEOUT=2s ETCDCTL_DIAL_TIMEOUT=2s {without}"), (
-        "expected: no write without a certificate")
+    assert not here.succeeds(f"ETCDCTL_COMMAND_TIMEOUT=2s ETCDCTL_DIAL_TIMEOUT=2s {without}"), "expected: no write without a certificate"
     assert here.out(f"etcdctl {TLS_CLIENT} get foo") == ""
     assert here.out(put) == "OK\n"
     assert here.out(f"etcdctl {TLS_CLIENT} get foo") == "foo\nbar\n"

@@ -1,4 +1,5 @@
 """Section 4: snapshots."""
+
 import re
 
 from clusters import TLS_CLIENT, assert_members, start_one, start_with_tls, status, wait_ready
@@ -42,8 +43,9 @@ def test_snapshot_etcdutl(lab, restore):
 
 def test_snapshot_cluster(lab, restore, etcd):
     def of_member(line, n):
-        return " ".join(word if "infra0=" in word else word.replace("infra2", f"infra{n}").replace(":53", f":{n + 3}3")
-                        for word in line.split(" "))
+        return " ".join(
+            word if "infra0=" in word else word.replace("infra2", f"infra{n}").replace(":53", f":{n + 3}3") for word in line.split(" ")
+        )
 
     here = saved(lab)
     clients = [f"--endpoints 127.0.0.1:{n + 3}379" for n in range(3)]

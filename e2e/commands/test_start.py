@@ -1,4 +1,5 @@
 """Section 1: one member, and a static cluster."""
+
 import json
 import re
 import signal
@@ -36,9 +37,11 @@ def test_version(lab, etcd, etcdctl, etcdutl):
 
 
 def test_static(lab, etcd):
-    assert r'''couldn't find local name \"infra0\" in the initial cluster''' in lab[0].run(etcd.replace("infra0=", "other="), 1).err
-    assert ("--initial-cluster has infra0=http://10.0.1.10:2381 but missing from --initial-advertise-peer-urls=http://10.0.1.10:2380"
-            in lab[0].run(etcd.replace("infra0=http://10.0.1.10:2380", "infra0=http://10.0.1.10:2381"), 1).err)
+    assert r"""couldn't find local name \"infra0\" in the initial cluster""" in lab[0].run(etcd.replace("infra0=", "other="), 1).err
+    assert (
+        "--initial-cluster has infra0=http://10.0.1.10:2381 but missing from --initial-advertise-peer-urls=http://10.0.1.10:2380"
+        in lab[0].run(etcd.replace("infra0=http://10.0.1.10:2380", "infra0=http://10.0.1.10:2381"), 1).err
+    )
     start_three(lab, etcd)
     assert_members(lab[0], PEER_URLS)
     assert_replicates(lab[0], lab[1], lab[2])
@@ -69,7 +72,8 @@ def test_tokens(lab, etcd):
     assert_replicates(lab[0], lab[1])
     assert lab[0].out("etcdctl get cluster") == ""
     assert not lab[2].succeeds("ETCDCTL_COMMAND_TIMEOUT=1s ETCDCTL_DIAL_TIMEOUT=1s etcdctl get replicated"), (
-        "expected: no read at the stranger")
+        "expected: no read at the stranger"
+    )
     assert stranger.running(), "expected: the stranger waits for its own cluster"
 
 
@@ -105,17 +109,30 @@ def test_flags(lab, etcd, etcd_help):
     assert "--snapshot-count has no effect in Fairlead" in server.err
     assert "--max-snapshots has no effect in Fairlead" in server.err
 
-    expected = {"name": "default", "data-dir": "${name}.etcd", "snapshot-count": "10000", "max-snapshots": "5", "heartbeat-interval": "100",
-                "election-timeout": "1000", "listen-peer-urls": "http://localhost:2380", "listen-client-urls": "http://localhost:2379",
-                "initial-advertise-peer-urls": "http://localhost:2380", "advertise-client-urls": "http://localhost:2379",
-                "initial-cluster": "default=http://localhost:2380", "initial-cluster-state": "new", "initial-cluster-token": "etcd-cluster",
-                "log-level": "info"}
+    expected = {
+        "name": "default",
+        "data-dir": "${name}.etcd",
+        "snapshot-count": "10000",
+        "max-snapshots": "5",
+        "heartbeat-interval": "100",
+        "election-timeout": "1000",
+        "listen-peer-urls": "http://localhost:2380",
+        "listen-client-urls": "http://localhost:2379",
+        "initial-advertise-peer-urls": "http://localhost:2380",
+        "advertise-client-urls": "http://localhost:2379",
+        "initial-cluster": "default=http://localhost:2380",
+        "initial-cluster-state": "new",
+        "initial-cluster-token": "etcd-cluster",
+        "log-level": "info",
+    }
     assert {name: value for name, value in defaults(here.out(etcd_help)).items() if name in expected} == expected
 
 
 def test_timeouts(lab, etcd):
-    assert ("--election-timeout[2000ms] should be at least as 5 times as --heartbeat-interval[500ms]"
-            in lab[0].run(etcd.replace("timeout 5000", "timeout 2000"), 1).err)
+    assert (
+        "--election-timeout[2000ms] should be at least as 5 times as --heartbeat-interval[500ms]"
+        in lab[0].run(etcd.replace("timeout 5000", "timeout 2000"), 1).err
+    )
     servers = start_three(lab, etcd)
     assert_members(lab[0], PEER_URLS)
     settings = next(entry for entry in log_of(servers[0]) if entry["msg"] == "starting an etcd server")

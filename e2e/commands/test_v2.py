@@ -1,4 +1,5 @@
 """Section 3: the v2 API with curl. The tests compare complete responses."""
+
 import datetime
 import json
 import re
@@ -80,8 +81,12 @@ def test_v2_ttl(lab, set_):
     watcher = waiting(here, f"curl '{KEYS}/foo?wait=true&waitIndex={n + 1}'")
     done, ttl, expiration = with_ttl(here, set_, 5)
     assert_response(done, 201, n, {"action": "set", "node": node("/foo", n, value="bar", **ttl)})
-    assert_response(watcher, 200, n - 1, {"action": "expire", "node": node("/foo", n + 1, n),
-                                  "prevNode": node("/foo", n, value="bar", expiration=ttl["expiration"])})
+    assert_response(
+        watcher,
+        200,
+        n - 1,
+        {"action": "expire", "node": node("/foo", n + 1, n), "prevNode": node("/foo", n, value="bar", expiration=ttl["expiration"])},
+    )
     assert time.time() >= expiration - 0.1, "expected: no expiry before its time"
     assert_error(here.run(f"curl {KEYS}/foo"), 404, n + 1, 100, "Key not found", "/foo")
 
@@ -109,7 +114,10 @@ def test_v2_wait(lab, wait, recursive, stream):
     first, second = put(here, "/foo", "one"), put(here, "/foo", "two")
     wait_for("three events", lambda: every.out.count("\n") >= 3)
     assert [json.loads(line) for line in every.out.splitlines()] == [
-        removed, {"action": "set", "node": first}, {"action": "set", "node": second, "prevNode": first}]
+        removed,
+        {"action": "set", "node": first},
+        {"action": "set", "node": second, "prevNode": first},
+    ]
     assert every.running(), "expected: a stream that stays open"
 
 
@@ -124,8 +132,14 @@ def test_v2_wait_index(lab, wait):
     fill_to(1006)
     assert_response(here.run(wait), 200, 1006, event)
     fill_to(1007)
-    assert_error(here.run(wait), 400, 1007, 401, "The event in requested index is outdated and cleared",
-            "the requested history has been cleared [8/7]")
+    assert_error(
+        here.run(wait),
+        400,
+        1007,
+        401,
+        "The event in requested index is outdated and cleared",
+        "the requested history has been cleared [8/7]",
+    )
 
 
 def test_v2_in_order(lab, post, listing):
@@ -150,8 +164,16 @@ def test_v2_directory_ttl(lab, make, renew):
     assert done.json["node"] == node("/dir", n + 2, n, dir=True, **second)
     watcher = waiting(here, f"curl '{KEYS}/dir/sub/key?wait=true'")
     # As in etcd, a directory keeps its modifiedIndex when it is renewed.
-    assert_response(watcher, 200, n + 2, {"action": "expire", "node": node("/dir", n + 3, n, dir=True),
-                                  "prevNode": node("/dir", n, dir=True, expiration=second["expiration"])})
+    assert_response(
+        watcher,
+        200,
+        n + 2,
+        {
+            "action": "expire",
+            "node": node("/dir", n + 3, n, dir=True),
+            "prevNode": node("/dir", n, dir=True, expiration=second["expiration"]),
+        },
+    )
     assert time.time() >= end - 0.1, "expected: no expiry before the renewed time"
     assert_error(here.run(f"curl {KEYS}/dir/sub/key"), 404, n + 3, 100, "Key not found", "/dir")
 
@@ -199,8 +221,9 @@ def test_v2_directories(lab, make, listing, recursive, remove_empty, remove_all)
     assert_error(here.run(remove_empty), 403, n + 1, 108, "Directory not empty", "/dir")
     assert_response(here.run(remove_all), 200, n + 2, {"action": "delete", "node": node("/dir", n + 2, n, dir=True), "prevNode": directory})
     directory = here.run(make).json["node"]
-    assert_response(here.run(remove_empty), 200, n + 4,
-                    {"action": "delete", "node": node("/dir", n + 4, n + 3, dir=True), "prevNode": directory})
+    assert_response(
+        here.run(remove_empty), 200, n + 4, {"action": "delete", "node": node("/dir", n + 4, n + 3, dir=True), "prevNode": directory}
+    )
     assert_response(here.run(recursive), 200, n + 4, root())
 
 
@@ -216,8 +239,10 @@ def test_v2_hidden(lab, set_):
 
 def test_v2_members(lab, members, machines):
     start_static(lab)
-    expected = [{"id": member_id(lab[0], f"infra{n}"), "name": f"infra{n}", "peerURLs": [PEER_URLS[n]], "clientURLs": [CLIENT_URLS[n]]}
-                for n in range(3)]
+    expected = [
+        {"id": member_id(lab[0], f"infra{n}"), "name": f"infra{n}", "peerURLs": [PEER_URLS[n]], "clientURLs": [CLIENT_URLS[n]]}
+        for n in range(3)
+    ]
     assert lab[0].run(members).json == {"members": sorted(expected, key=lambda member: int(member["id"], 16))}
     assert lab[0].out(machines) == ", ".join(CLIENT_URLS)
 
@@ -232,26 +257,38 @@ def test_v2_stats(lab, of_self, of_leader, of_store):
     ids = [member_id(lab[0], f"infra{n}") for n in range(3)]
     n, own, followers, other, refused = wait_for("answers without an election between them", without_election)
     for stats, number, state in ((own, n, "StateLeader"), (other, (n + 1) % 3, "StateFollower")):
-        assert (stats["name"], stats["id"], stats["state"], stats["leaderInfo"]["leader"]) == (
-            f"infra{number}", ids[number], state, ids[n])
+        assert (stats["name"], stats["id"], stats["state"], stats["leaderInfo"]["leader"]) == (f"infra{number}", ids[number], state, ids[n])
         assert {field for field in stats if not field.endswith("Rate")} == {  # rates only while entries are appended
-            "name", "id", "state", "startTime", "leaderInfo", "recvAppendRequestCnt", "sendAppendRequestCnt"}
+            "name",
+            "id",
+            "state",
+            "startTime",
+            "leaderInfo",
+            "recvAppendRequestCnt",
+            "sendAppendRequestCnt",
+        }
         assert set(stats["leaderInfo"]) == {"leader", "uptime", "startTime"}
     assert (set(followers), followers["leader"], set(followers["followers"])) == ({"leader", "followers"}, ids[n], set(ids) - {ids[n]})
     for follower in followers["followers"].values():
         assert {name: set(fields) for name, fields in follower.items()} == {
-            "latency": {"current", "average", "standardDeviation", "minimum", "maximum"}, "counts": {"fail", "success"}}
+            "latency": {"current", "average", "standardDeviation", "minimum", "maximum"},
+            "counts": {"fail", "success"},
+        }
     assert (refused.status, refused.json) == (403, {"message": "not current leader"})
 
     before = lab[0].run(of_store).json
-    counters = [verb + end for verb in ("gets", "sets", "delete", "update", "create", "compareAndSwap", "compareAndDelete")
-                for end in ("Success", "Fail")]
+    counters = [
+        verb + end
+        for verb in ("gets", "sets", "delete", "update", "create", "compareAndSwap", "compareAndDelete")
+        for end in ("Success", "Fail")
+    ]
     assert list(before) == [*counters, "expireCount", "watchers"]
     put(lab[0], "/foo", "bar")
     lab[0].run(f"curl {KEYS}/foo {KEYS}/absent")
     waiting(lab[0], f"curl '{KEYS}/foo?wait=true'")
     assert lab[0].run(of_store).json == (
-        before | {name: before[name] + 1 for name in ("setsSuccess", "getsSuccess", "getsFail", "watchers")})
+        before | {name: before[name] + 1 for name in ("setsSuccess", "getsSuccess", "getsFail", "watchers")}
+    )
 
 
 def test_version_health(lab, version, health):

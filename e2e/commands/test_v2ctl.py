@@ -1,4 +1,5 @@
 """Section 3: the v2 API with etcdctl."""
+
 import re
 import secrets
 import signal
@@ -65,14 +66,19 @@ def test_v2ctl_members(lab, health, member_list, add, remove):
     *each, last = here.out(health).splitlines()
     assert (set(each), last) == (
         {f"member {id_} is healthy: got healthy result from {CLIENT_URLS[n]}" for id_, n in ids.items()},
-        "cluster is healthy")
+        "cluster is healthy",
+    )
     listed = here.out(member_list)
     assert listed.count("isLeader=true\n") == 1
     assert {line.split(" isLeader=")[0] for line in listed.splitlines()} == {
-        f"{id_}: name=infra{n} peerURLs={PEER_URLS[n]} clientURLs={CLIENT_URLS[n]}" for id_, n in ids.items()}
+        f"{id_}: name=infra{n} peerURLs={PEER_URLS[n]} clientURLs={CLIENT_URLS[n]}" for id_, n in ids.items()
+    }
     # Refused until the members have been connected for five seconds.
-    found = must_match(here.retry(add).out, r'Added member named infra3 with ID (\w+) to cluster\n\nETCD_NAME="infra3"\n'
-                                      r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"\n')
+    found = must_match(
+        here.retry(add).out,
+        r'Added member named infra3 with ID (\w+) to cluster\n\nETCD_NAME="infra3"\n'
+        r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
+    )
     assert sorted(found[2].split(",")) == [*THREE.split(","), "infra3=http://10.0.1.13:2380"]
     lab.variables["ID"] = found[1]
     for n in range(3):  # etcdctl may look up the new member on any of them

@@ -1,4 +1,5 @@
 """Section 4: the v3 API with etcdctl."""
+
 import json
 import re
 import secrets
@@ -82,8 +83,7 @@ def test_lease(lab, lease_grant, put):
     assert [here.out(put), here.out(put.replace("foo", "foo2"))] == ["OK\n", "OK\n"]
     wait_for("the end of the lease", lambda: '"type":1' in watch.out and watch.out.endswith("\n"))
     assert time.monotonic() - began >= 10, "expected: no expiry before 10 s"
-    assert [(event["type"], event["kv"]["mod_revision"]) for event in json.loads(watch.out.splitlines()[-1])["Events"]] == [
-        (1, 4), (1, 4)]
+    assert [(event["type"], event["kv"]["mod_revision"]) for event in json.loads(watch.out.splitlines()[-1])["Events"]] == [(1, 4), (1, 4)]
     assert here.out("etcdctl get --prefix foo") == ""
 
 
@@ -151,8 +151,15 @@ def test_auth(lab, add_root, grant_root, add_role, permit, add_user, grant_role,
     here = start_one(lab)
     lab.variables["PASSWORD"] = secrets.token_hex(8)
     assert [here.out(line) for line in (add_root, grant_root, add_role, permit, add_user, grant_role, enable, put)] == [
-        "User root created\n", "Role root is granted to user root\n", "Role app created\n", "Role app updated\n", "User alice created\n",
-        "Role app is granted to user alice\n", "Authentication Enabled\n", "OK\n"]
+        "User root created\n",
+        "Role root is granted to user root\n",
+        "Role app created\n",
+        "Role app updated\n",
+        "User alice created\n",
+        "Role app is granted to user alice\n",
+        "Authentication Enabled\n",
+        "OK\n",
+    ]
     assert "Error: etcdserver: permission denied" in here.run(put.replace("/app/", "/other/"), 1).err
     assert "Error: etcdserver: user name is empty" in here.run("etcdctl get /app/foo", 1).err
     assert "Error: etcdserver: authentication failed, invalid user ID or password" in here.run(put.replace("$PASSWORD", "wrong"), 2).err
@@ -168,13 +175,29 @@ def test_endpoint(lab, endpoint_status, health):
     start_static(lab)
     leading, (head, *rows) = wait_for("a table without an election meanwhile", without_election)
     assert head == [
-        "ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA", "IS LEADER",
-        "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS", "DOWNGRADE TARGET VERSION", "DOWNGRADE ENABLED"]
+        "ENDPOINT",
+        "ID",
+        "VERSION",
+        "STORAGE VERSION",
+        "DB SIZE",
+        "IN USE",
+        "PERCENTAGE NOT IN USE",
+        "QUOTA",
+        "IS LEADER",
+        "IS LEARNER",
+        "RAFT TERM",
+        "RAFT INDEX",
+        "RAFT APPLIED INDEX",
+        "ERRORS",
+        "DOWNGRADE TARGET VERSION",
+        "DOWNGRADE ENABLED",
+    ]
     assert len(rows) == 3
     for n, row in enumerate(sorted(rows)):
         assert row[:3] == [CLIENT_URLS[n], member_id(lab[0], f"infra{n}"), status(lab[n])["version"]]
-        must_match("|".join(row[3:]),
-                   rf"[\d.]+\|([\d.]+ [kM]?B\|){{2}}\d+%\|2\.1 GB\|{str(n == leading).lower()}\|false\|(\d+\|){{3}}\|\|false")
+        must_match(
+            "|".join(row[3:]), rf"[\d.]+\|([\d.]+ [kM]?B\|){{2}}\d+%\|2\.1 GB\|{str(n == leading).lower()}\|false\|(\d+\|){{3}}\|\|false"
+        )
     assert re.fullmatch(r"127\.0\.0\.1:2379 is healthy: successfully committed proposal: took = \S+s\n", lab[0].out(health))
 
 
@@ -210,8 +233,9 @@ def test_rollback(lab, rollback):
     here.run("etcdctl del /app/deleted")
     latest = here.out("etcdctl get --prefix /")
     done = here.run(rollback)
-    undo = must_match(done.err + done.out,
-                      r"To undo: (fairleadctl rollback .*)\nRolled back to revision 3: 2 put, 1 deleted, 0 unchanged\.\n")[1]
+    undo = must_match(
+        done.err + done.out, r"To undo: (fairleadctl rollback .*)\nRolled back to revision 3: 2 put, 1 deleted, 0 unchanged\.\n"
+    )[1]
     assert here.out("etcdctl get --prefix /") == "/app/changed\nold\n/app/deleted\nold\n/other\nnew\n"
     here.run(undo)
     assert here.out("etcdctl get --prefix /") == latest

@@ -33,14 +33,24 @@ def select_benchmarks(pods: int) -> list[Benchmark]:
     write = size + "/Traffic={}/Parallelism=25/Background={}/UseIndex=false"
     read = f"SizeBasedListCostEstimate=true/{size}/RV=/Scope=Cluster/Paginate="
     return [
-        Benchmark("etcd3", "StoreWriteThroughput", pods, {
-            "delete and create": write.format("DeleteCreate", "None"),
-            "delete and create with 10 watchers": write.format("DeleteCreate", "Watcher"),
-            # Patching a pod a second time writes nothing, so there is one such case and one iteration per pod.
-            "patch": write.format("Patch", "None")}),
+        Benchmark(
+            "etcd3",
+            "StoreWriteThroughput",
+            pods,
+            {
+                "delete and create": write.format("DeleteCreate", "None"),
+                "delete and create with 10 watchers": write.format("DeleteCreate", "Watcher"),
+                # Patching a pod a second time writes nothing, so there is one such case and one iteration per pod.
+                "patch": write.format("Patch", "None"),
+            },
+        ),
         Benchmark("etcd3", "StoreList", 8, {"all pods": read + "0", "all pods in pages": read + "1000?"}),
-        Benchmark("cacher", "CacherInit", 3, {
-            "Range": "RangeStream=false/ConcurrentDecode=true", "RangeStream": "RangeStream=true/ConcurrentDecode=true"}),
+        Benchmark(
+            "cacher",
+            "CacherInit",
+            3,
+            {"Range": "RangeStream=false/ConcurrentDecode=true", "RangeStream": "RangeStream=true/ConcurrentDecode=true"},
+        ),
     ]
 
 
@@ -51,8 +61,12 @@ def measure(benchmark: Benchmark, store: Path, options: argparse.Namespace) -> d
     with tempfile.TemporaryDirectory(dir=options.dir.absolute()) as data:
         done = subprocess.run(
             [suite / f"{benchmark.package}.test", "-test.run=^$", f"-test.bench={selection}", f"-test.benchtime={benchmark.iterations}x"],
-            cwd=suite / "source/pkg/storage" / benchmark.package, capture_output=True, text=True, timeout=TIMEOUT_SECONDS,
-            env={**os.environ, "FAIRLEAD_STORE": str(store), "FAIRLEAD_PODS": str(options.pods), "TMPDIR": data})
+            cwd=suite / "source/pkg/storage" / benchmark.package,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_SECONDS,
+            env={**os.environ, "FAIRLEAD_STORE": str(store), "FAIRLEAD_PODS": str(options.pods), "TMPDIR": data},
+        )
 
     def milliseconds(pattern: str) -> float:
         found = re.search(pattern, done.stdout, re.M)
@@ -72,7 +86,9 @@ def format_spread(values: list[float]) -> str:
 def format_report(samples: Samples, options: argparse.Namespace, load_before: float) -> str:
     rows = "".join(
         f"| {title} | {format_spread(row['Fairlead'])} | {format_spread(row['etcd'])} | "
-        f"{statistics.median(row['Fairlead']) / statistics.median(row['etcd']):.2f} |\n" for title, row in samples.items())
+        f"{statistics.median(row['Fairlead']) / statistics.median(row['etcd']):.2f} |\n"
+        for title, row in samples.items()
+    )
     return f"""# Kubernetes' storage benchmarks
 
 `./dev bench apiserver` writes this page. It runs benchmarks of `k8s.io/apiserver` against one member in a separate process, with

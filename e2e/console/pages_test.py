@@ -126,8 +126,14 @@ def test_markup_and_invalid_utf8_stay_text(page, work, member):
 def test_formats_and_masked_secrets(page, member):
     secret = kubernetes_object("Secret", "s", field(2, field(1, "word"), field(2, "hidden text")))
     put_all(member, {"json": b'{"id":9007199254740993,"a":["x, y"]}', "pod": pod("web"), "broken": pod("web")[:-3], "secret": secret})
-    for view, text in (("json", '"id": 9007199254740993,\n  "a": [\n    "x, y"'), ("json&format=YAML", "id: 9007199254740993"),
-                       ("pod", "image: shop:1.4"), ("pod", "memory: 256Mi"), ("pod", "2026-09-21T14:13:20Z"), ("broken", "6b 38 73 00")):
+    for view, text in (
+        ("json", '"id": 9007199254740993,\n  "a": [\n    "x, y"'),
+        ("json&format=YAML", "id: 9007199254740993"),
+        ("pod", "image: shop:1.4"),
+        ("pod", "memory: 256Mi"),
+        ("pod", "2026-09-21T14:13:20Z"),
+        ("broken", "6b 38 73 00"),
+    ):
         page.open(member.url, f"keys?key={view}")
         page.wait_for_text(text)
     member.put("secret", "replaced")
@@ -235,7 +241,7 @@ def test_only_a_user_who_may_write_is_offered_a_new_key(page, member):
 
 
 def test_a_restricted_user_and_an_expired_session(page, member):
-    for lease in 0xabc, 0xdef:
+    for lease in 0xABC, 0xDEF:
         member.call("lease/grant", {"ID": lease, "TTL": 3600})
     for key, lease in ("/app/a", "0"), ("/shared/b", "abc"), ("/private/c", "abc"), ("/private/def", "def"):
         member.ctl("put", key, "v", f"--lease={lease}")
@@ -246,8 +252,15 @@ def test_a_restricted_user_and_an_expired_session(page, member):
     page.sign_in("app", password)
     page.wait_for_text("3 of 3")
     assert "Quota" not in page.text()
-    for view, text in (("keys", "/shared/"), ("keys?search=c", "No matching keys"), ("usage", "Total\t17 B\t2"), ("leases", "abc"),
-                       ("access", "/app/ (prefix)"), ("keys?key=/shared/b", "read-only"), ("keys?key=/other", "Permission denied")):
+    for view, text in (
+        ("keys", "/shared/"),
+        ("keys?search=c", "No matching keys"),
+        ("usage", "Total\t17 B\t2"),
+        ("leases", "abc"),
+        ("access", "/app/ (prefix)"),
+        ("keys?key=/shared/b", "read-only"),
+        ("keys?key=/other", "Permission denied"),
+    ):
         page.open(member.url, view)
         page.wait_for_text(text)
         assert "private" not in page.text() and "def" not in page.text()

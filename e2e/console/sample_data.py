@@ -29,14 +29,21 @@ def pod(name: str, image: str = "shop:1.4") -> bytes:
 def put_all(member: Member, values: dict[str, bytes]) -> None:
     puts = [{"request_put": {"key": b64(key), "value": b64(value)}} for key, value in values.items()]
     for first in range(0, len(puts), 100):
-        member.call("kv/txn", {"success": puts[first:first + 100]})
+        member.call("kv/txn", {"success": puts[first : first + 100]})
 
 
 def enable_auth(cluster: Cluster | Member) -> str:
     """Adds root, and the user app, who may write /app/ and read /shared/. Returns the password of both."""
     password = secrets.token_hex(8)
-    for command in (f"user add root:{password}", f"user add app:{password}", "role add team", "user grant-role app team",
-                    "role grant-permission team readwrite /app/ --prefix", "role grant-permission team read /shared/ --prefix",
-                    "user grant-role root root", "auth enable"):
+    for command in (
+        f"user add root:{password}",
+        f"user add app:{password}",
+        "role add team",
+        "user grant-role app team",
+        "role grant-permission team readwrite /app/ --prefix",
+        "role grant-permission team read /shared/ --prefix",
+        "user grant-role root root",
+        "auth enable",
+    ):
         cluster.ctl("--command-timeout=60s", *command.split())
     return password

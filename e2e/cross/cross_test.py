@@ -1,4 +1,5 @@
 """Runs the native programs together with those of build/cross under qemu-user. Use ./dev test cross."""
+
 import os
 import re
 import secrets
@@ -36,11 +37,13 @@ def write(member, prefix):
 
 
 def contents(member):
-    return (member.call("kv/range", {"key": b64("\0"), "range_end": b64("\0")})["kvs"],
-            member.call("maintenance/hashkv")["hash"],
-            sorted(lease["ID"] for lease in member.call("lease/leases")["leases"]),
-            member.call("auth/role/list")["roles"],
-            member.request("GET", "/v2/keys/?quorum=true&sorted=true").check().json())
+    return (
+        member.call("kv/range", {"key": b64("\0"), "range_end": b64("\0")})["kvs"],
+        member.call("maintenance/hashkv")["hash"],
+        sorted(lease["ID"] for lease in member.call("lease/leases")["leases"]),
+        member.call("auth/role/list")["roles"],
+        member.request("GET", "/v2/keys/?quorum=true&sorted=true").check().json(),
+    )
 
 
 def test_version_names_the_architecture():
@@ -66,15 +69,29 @@ def test_data_directory_and_snapshot_move(work, first, second):
     assert member.stop() == 0
 
     shutil.rmtree(member.data)
-    run_on(second, "fairleadctl", "snapshot", "restore", work / "snapshot", "--data-dir", member.data,
-           "--initial-cluster", member.initial_cluster, "--initial-advertise-peer-urls", member.peer_url)
+    run_on(
+        second,
+        "fairleadctl",
+        "snapshot",
+        "restore",
+        work / "snapshot",
+        "--data-dir",
+        member.data,
+        "--initial-cluster",
+        member.initial_cluster,
+        "--initial-advertise-peer-urls",
+        member.peer_url,
+    )
     assert contents(member.start()) == expected
 
 
 @both_directions
 def test_mixed_cluster_replicates_and_sends_snapshots(work, pki, first, second):
-    cluster = Cluster(work, peer_tls=pki.issue("peer"),
-                      flags=["--snapshot-catchup-entries=1", "--fairlead-checkpoint-tail=1MiB", "--fairlead-log-segment=1MiB"])
+    cluster = Cluster(
+        work,
+        peer_tls=pki.issue("peer"),
+        flags=["--snapshot-catchup-entries=1", "--fairlead-checkpoint-tail=1MiB", "--fairlead-log-segment=1MiB"],
+    )
     for member, side in zip(cluster, (first, first, second), strict=True):
         move_to(side, member)
     cluster.start()

@@ -1,4 +1,5 @@
 """Tests ./dev and the CMake helpers on a minimal project. Installs nothing."""
+
 import concurrent.futures
 import os
 import re
@@ -43,8 +44,15 @@ def tree(work):
 
 
 def run(tree, script):
-    return subprocess.run(["bash", "-ec", script], cwd=tree, user=USER, capture_output=True, text=True, timeout=600,
-                          env={"HOME": str(tree), "TMPDIR": str(tree), "root": str(tree), **TOOLCHAIN})
+    return subprocess.run(
+        ["bash", "-ec", script],
+        cwd=tree,
+        user=USER,
+        capture_output=True,
+        text=True,
+        timeout=600,
+        env={"HOME": str(tree), "TMPDIR": str(tree), "root": str(tree), **TOOLCHAIN},
+    )
 
 
 def run_concurrently(tree, script, count):
@@ -81,21 +89,37 @@ def test_a_copied_checkout_builds_its_own_sources(tree, module_work):
 
 
 def test_unmet_requirements_and_typos_are_reported_before_the_build(tree):
-    for command, message in (("test upgrade", "needs a git clone"), ("image --dockerfile", "needs root"),
-                             ("nightly seeds smoke", "needs root"), ("nightly sedes", "'sedes'"), ("test uint", "is unknown"),
-                             ("test --seconds soon", "whole number")):
+    for command, message in (
+        ("test upgrade", "needs a git clone"),
+        ("image --dockerfile", "needs root"),
+        ("nightly seeds smoke", "needs root"),
+        ("nightly sedes", "'sedes'"),
+        ("test uint", "is unknown"),
+        ("test --seconds soon", "whole number"),
+    ):
         assert message in error_of(tree, f"./dev {command}"), command
     assert "apt, conda, system" in error_of(tree, "FAIRLEAD_TOOLCHAIN=mamba ./dev build")
     assert not (tree / "build/build.ninja").exists()
 
 
-@pytest.mark.parametrize(("apt", "uid", "missing", "conda", "expected"), [
-    (True, 0, "g++", True, "apt"), (True, 1, "", True, "apt"), (True, 1, "g++", True, "conda"), (True, 1, "g++", False, "apt"),
-    (False, 0, "g++", True, "conda"), (False, 1, "g++", False, "system")])
+@pytest.mark.parametrize(
+    ("apt", "uid", "missing", "conda", "expected"),
+    [
+        (True, 0, "g++", True, "apt"),
+        (True, 1, "", True, "apt"),
+        (True, 1, "g++", True, "conda"),
+        (True, 1, "g++", False, "apt"),
+        (False, 0, "g++", True, "conda"),
+        (False, 1, "g++", False, "system"),
+    ],
+)
 def test_toolchain_is_chosen(tree, apt, uid, missing, conda, expected):
-    result = run(tree, f""". tools/dev/common.sh; . tools/dev/setup.sh; FAIRLEAD_TOOLCHAIN=
+    result = run(
+        tree,
+        f""". tools/dev/common.sh; . tools/dev/setup.sh; FAIRLEAD_TOOLCHAIN=
         has_apt() (({apt:d})); has_conda() (({conda:d})); id() (echo {uid}); missing_packages() (echo {missing})
-        choose_toolchain; echo $FAIRLEAD_TOOLCHAIN""")
+        choose_toolchain; echo $FAIRLEAD_TOOLCHAIN""",
+    )
     assert result.stdout.strip() == expected, result
 
 
@@ -109,10 +133,10 @@ def test_missing_packages_are_reported_before_the_build(tree):
 
 def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree):
     def requirements(command):
-        result = run(tree, f". tools/dev/common.sh; . tools/dev/requirements.sh; set -u; "
-                           f"expand_requirements $(requirements_of {command})")
+        result = run(tree, f". tools/dev/common.sh; . tools/dev/requirements.sh; set -u; expand_requirements $(requirements_of {command})")
         assert result.returncode == 0 and result.stdout, (command, result)
         return set(result.stdout.split())
+
     assert requirements("test") == requirements("demo --local") == requirements("setup --build")
     assert [item for item in requirements("test") if item.startswith("+")] == ["+node"]
     assert {"etcd-client", "dpkg-dev"} <= requirements("test all")
@@ -142,8 +166,10 @@ def test_failed_cases_and_commands_are_reported_on_stderr(tree):
 
 
 def test_skipped_unit_tests_are_listed(tree):
-    (tree / "report.xml").write_text('<testsuite><testcase name="net_test" status="run"><system-out>'
-                                     "net_test.cc:9: Skipped\nno IPv6\n</system-out></testcase></testsuite>")
+    (tree / "report.xml").write_text(
+        '<testsuite><testcase name="net_test" status="run"><system-out>'
+        "net_test.cc:9: Skipped\nno IPv6\n</system-out></testcase></testsuite>"
+    )
     assert "skip  1 of its cases: no IPv6" in run(tree, "python3 tools/dev/ctest_score.py report.xml").stdout
 
 
@@ -167,9 +193,16 @@ def run_sample_tests(tree, arguments):
     return run(tree, f". tools/dev/common.sh; run_pytest e2e/sample_test.py {arguments}").stdout
 
 
-@pytest.mark.parametrize(("arguments", "expected"), [
-    ("that-passes", "1 passed, 0 failed"), ("--short", "0 passed, 1 failed"), ("-n 2", "1 passed, 1 failed"),
-    ("passes typo", "no test name contains 'typo'"), ("-k typo", "no test was selected")])
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("that-passes", "1 passed, 0 failed"),
+        ("--short", "0 passed, 1 failed"),
+        ("-n 2", "1 passed, 1 failed"),
+        ("passes typo", "no test name contains 'typo'"),
+        ("-k typo", "no test was selected"),
+    ],
+)
 def test_python_tests_are_selected_and_counted(tree, arguments, expected):
     assert expected in run_sample_tests(tree, arguments)
 

@@ -42,9 +42,15 @@ class Plan:
         method = METHODS[seed % len(METHODS)]
         spread = rng.choice((0.0, 0.05, 0.5))
         starts = sorted((rng.uniform(0, spread), i) for i in range(SIZE + 1))
-        return Plan(method, starts, trigger=rng.randrange(SIZE + 1), kills_service=method in ("url", "token") and rng.random() < 0.2,
-                    lines=min(rng.randrange(LINES_MAX), rng.randrange(LINES_MAX)) + 1,
-                    delay=rng.choice((0.0, rng.uniform(0, 0.02))), downtime=rng.choice((0.0, rng.uniform(0, 1))))
+        return Plan(
+            method,
+            starts,
+            trigger=rng.randrange(SIZE + 1),
+            kills_service=method in ("url", "token") and rng.random() < 0.2,
+            lines=min(rng.randrange(LINES_MAX), rng.randrange(LINES_MAX)) + 1,
+            delay=rng.choice((0.0, rng.uniform(0, 0.02))),
+            downtime=rng.choice((0.0, rng.uniform(0, 1))),
+        )
 
 
 def address(i: int) -> str:
@@ -55,11 +61,29 @@ def address(i: int) -> str:
 def name_server(private_network, private_mounts, work):
     (work / "resolv.conf").write_text("nameserver 127.0.0.1\n")
     run("mount", "--bind", work / "resolv.conf", "/etc/resolv.conf")
-    records = [flag for i in range(SIZE) for flag in (f"--host-record=infra{i}.example.com,{address(i)}",
-                                                      f"--srv-host=_etcd-server._tcp.example.com,infra{i}.example.com,2380")]
-    dnsmasq = Process(work / "dnsmasq.log", "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--pid-file=",
-                      "--listen-address=127.0.0.1", "--bind-interfaces", f"--user={getpass.getuser()}", "--local=/example.com/", *records,
-                      env={"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin"})
+    records = [
+        flag
+        for i in range(SIZE)
+        for flag in (
+            f"--host-record=infra{i}.example.com,{address(i)}",
+            f"--srv-host=_etcd-server._tcp.example.com,infra{i}.example.com,2380",
+        )
+    ]
+    dnsmasq = Process(
+        work / "dnsmasq.log",
+        "dnsmasq",
+        "--no-daemon",
+        "--conf-file=/dev/null",
+        "--no-resolv",
+        "--no-hosts",
+        "--pid-file=",
+        "--listen-address=127.0.0.1",
+        "--bind-interfaces",
+        f"--user={getpass.getuser()}",
+        "--local=/example.com/",
+        *records,
+        env={"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin"},
+    )
     dnsmasq.spawn().wait_until("the name server", lambda: is_listening(53))
 
 

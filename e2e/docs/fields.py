@@ -4,6 +4,7 @@
 The text is the same as in `kubectl explain`. A final sentence "A change ..." in a description states the effect of changing the field.
 Nested fields inherit that sentence unless they have their own.
 """
+
 import pathlib
 import re
 import sys

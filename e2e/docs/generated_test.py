@@ -1,4 +1,5 @@
 """The reference pages of the Kubernetes manual match the CRDs and the operator's sources."""
+
 import fields
 import pytest
 import reasons

@@ -1,4 +1,5 @@
 """Runs the shell blocks of the README and the manual. Blocks that share a shell form one test."""
+
 import itertools
 
 import blocks
@@ -9,8 +10,10 @@ from harness import ROOT, programs
 WITH_ETCD = [ROOT / "README.md", *(ROOT / f"docs/{name}.md" for name in ("install", "migrate", "recovery", "users"))]
 GUIDE = sorted(ROOT.glob("docs/guide/*.md"))
 # Only these pages may have untested blocks.
-PARTLY_TESTED = [ROOT / f"docs/{name}.md" for name in
-                 ("backup", "configure", "console", "continuous-backup", "disaster-recovery", "security", "fairleadctl", "keep-versions")]
+PARTLY_TESTED = [
+    ROOT / f"docs/{name}.md"
+    for name in ("backup", "configure", "console", "continuous-backup", "disaster-recovery", "security", "fairleadctl", "keep-versions")
+]
 SHELLS = {page: blocks.blocks_of(page.read_text(), every=page not in PARTLY_TESTED) for page in WITH_ETCD + GUIDE + PARTLY_TESTED}
 
 
@@ -19,8 +22,14 @@ def test_pages_have_tested_blocks():
     assert any(SHELLS[page] for page in GUIDE)
 
 
-@pytest.mark.parametrize("page, shell, docker", [pytest.param(page, *shell, id=f"{page.relative_to(ROOT)}-{number}")
-                                                 for page in SHELLS for number, shell in enumerate(SHELLS[page], 1)])
+@pytest.mark.parametrize(
+    "page, shell, docker",
+    [
+        pytest.param(page, *shell, id=f"{page.relative_to(ROOT)}-{number}")
+        for page in SHELLS
+        for number, shell in enumerate(SHELLS[page], 1)
+    ],
+)
 def test_blocks(monkeypatch, record_property, page, shell, docker):
     if page in WITH_ETCD:
         monkeypatch.setenv("PATH", str(programs.etcd().parent), prepend=":")

@@ -2,6 +2,7 @@
 
 With $MANUAL set, test_links checks the manual that is installed in that directory. Its links to sources refer to the checkout.
 """
+
 import functools
 import os
 import pathlib
@@ -64,8 +65,12 @@ def dead_links(pages: list[pathlib.Path], manual: pathlib.Path = ROOT) -> Iterat
 
 @functools.cache
 def sources(*folders: str) -> str:
-    return "\n".join(path.read_text() for folder in folders for path in sorted((ROOT / folder).rglob("*"))
-                     if path.suffix in {".cc", ".h", ".sh", ".py"} and not path.name.endswith("_test.cc"))
+    return "\n".join(
+        path.read_text()
+        for folder in folders
+        for path in sorted((ROOT / folder).rglob("*"))
+        if path.suffix in {".cc", ".h", ".sh", ".py"} and not path.name.endswith("_test.cc")
+    )
 
 
 def unknown_flags(page: pathlib.Path) -> Iterator[str]:

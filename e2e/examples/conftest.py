@@ -1,4 +1,5 @@
 """Selects the tests of examples/ by group or file, and checks that each test runs the files that it declares."""
+
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,5 @@
 """Runs the programs of examples/ against a member, and inspects their output and the store."""
+
 import contextlib
 import fcntl
 import itertools

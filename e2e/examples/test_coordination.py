@@ -1,4 +1,5 @@
 """Group 4: a console and its workers, a pipeline, a reboot semaphore, subnet leases."""
+
 import re
 
 import pytest
@@ -56,13 +57,21 @@ def test_a_confirmation_is_given_refused_cancelled_or_times_out(sandbox):
         return sandbox.ctl("put", f"/pipelines/{run}/confirm/1", text, "--ignore-lease")
 
     assert answer("yes", "yes") != 0, "too early"
-    runs = {run: sandbox.start(PIPELINE, run, "confirm", f"echo {run} >>journal", "false", "echo beyond >>journal",
-                             TTL=2 if run == "late" else LONG) for run in ("yes", "no", "cancel", "late")}
+    runs = {
+        run: sandbox.start(
+            PIPELINE, run, "confirm", f"echo {run} >>journal", "false", "echo beyond >>journal", TTL=2 if run == "late" else LONG
+        )
+        for run in ("yes", "no", "cancel", "late")
+    }
     for run in "yes", "no", "cancel":
         wait_for("the question", lambda run=run: sandbox.values(f"/pipelines/{run}/") == {"confirm/1": "waiting"})
     assert answer("yes", "yes") == 0 and answer("no", "no") == 0 and sandbox.ctl("put", "/pipelines/cancel/cancel", "now") == 0
     assert [(program.wait(), program.last("")) for program in runs.values()] == [
-        (1, "step 3 failed"), (1, "step 1 refused"), (1, "step 1 cancelled"), (1, "step 1 timed out")]
+        (1, "step 3 failed"),
+        (1, "step 1 refused"),
+        (1, "step 1 cancelled"),
+        (1, "step 1 timed out"),
+    ]
     assert answer("late", "yes") != 0, "too late"
     assert sandbox.journal() == ["yes"]
     sandbox.run(PIPELINE, "plain", "true")

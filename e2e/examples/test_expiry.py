@@ -1,4 +1,5 @@
 """Groups 7 and 8: monitoring, a cache."""
+
 import pytest
 from harness import b64, wait_for
 from sandbox import LONG

@@ -1,4 +1,5 @@
 """Checks the files of examples/ without running them."""
+
 import importlib
 import re
 

@@ -1,4 +1,5 @@
 """Group 5: locks and elections."""
+
 import contextlib
 import re
 import socket
@@ -23,6 +24,7 @@ def fence(program):
 @contextlib.contextmanager
 def relay(sandbox, passes):
     """A TCP relay to the server. It calls `passes` with the data of both directions, and closes the connection on False."""
+
     def copy(source, sink):
         with contextlib.suppress(OSError):
             while (data := source.recv(65536)) and passes(data):

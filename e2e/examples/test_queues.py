@@ -1,4 +1,5 @@
 """Group 6: a queue, and three conditions for its start."""
+
 import pytest
 from harness import wait_for
 from sandbox import LONG

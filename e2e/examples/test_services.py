@@ -1,4 +1,5 @@
 """Groups 1 to 3: service discovery, configuration, load balancing."""
+
 import collections
 import concurrent.futures
 import itertools
@@ -58,8 +59,11 @@ def test_a_killed_instance_leaves_the_list_and_dns(sandbox):
     programs = [sandbox.start(INSTANCE, "web", f"{host}:{port}") for host, port in zip(hosts, ports, strict=True)]
 
     def dig(kind):
-        answer = subprocess.run(["dig", "@127.0.0.1", "-p", str(dns_port), "+noall", "+answer", "+tries=1", "web.example.internal", kind],
-                                capture_output=True, text=True)
+        answer = subprocess.run(
+            ["dig", "@127.0.0.1", "-p", str(dns_port), "+noall", "+answer", "+tries=1", "web.example.internal", kind],
+            capture_output=True,
+            text=True,
+        )
         records = [line.split() for line in answer.stdout.splitlines() if line and not line.startswith(";")]
         assert all(int(record[1]) <= 5 for record in records), records
         return sorted(record[4] if kind == "A" else int(record[6]) for record in records)
@@ -68,7 +72,7 @@ def test_a_killed_instance_leaves_the_list_and_dns(sandbox):
         lists(sandbox, client, ports[:count])
         wait_for("the A records", lambda: dig("A") == hosts[:count])
         wait_for("the SRV records", lambda: dig("SRV") == sorted(ports[:count]))
-        wait_for("a turn for each", lambda: ports_in(" ".join(client.lines()[-2 * count:])) == sorted(ports[:count] * 2))
+        wait_for("a turn for each", lambda: ports_in(" ".join(client.lines()[-2 * count :])) == sorted(ports[:count] * 2))
 
     known(3)
     sandbox.wait_for_renewal(key(ports[0]))
@@ -114,7 +118,10 @@ def test_subscribers_get_atomic_changes(sandbox):
     for subscriber in subscribers:
         subscriber.wait_for_log("port=3")
         assert [line.replace("/config/shop/", "") for line in subscriber.lines()] == [
-            "settings: host=a port=1", 'settings: empty= host=b motto=-x "é" = \\ it\'s port=2', "settings: host=b port=3"]
+            "settings: host=a port=1",
+            'settings: empty= host=b motto=-x "é" = \\ it\'s port=2',
+            "settings: host=b port=3",
+        ]
     before = sandbox.values("/config/")
     assert sandbox.start(PUBLISH, "shop", "host=c", "port=4", "port=5").wait() != 0 and sandbox.values("/config/") == before
     with sandbox.missed_by(subscribers[0]):

@@ -1,4 +1,5 @@
 """Reads container images from archives such as `docker save` writes; mkimage.py writes them."""
+
 import dataclasses
 import io
 import json

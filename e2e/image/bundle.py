@@ -4,6 +4,7 @@
 The result is a reproducible tar file of an OCI image layout. It also has the manifest.json that Podman and Docker's classic image store
 read. That format has one image for each name, so there TAG is the first architecture in alphabetical order, and others are TAG-ARCH.
 """
+
 import gzip
 import hashlib
 import io
@@ -50,8 +51,13 @@ def bundle(tag: str, paths: list[str]) -> dict[str, bytes]:
         manifests = []
         for arch, image in sorted(variants.items()):
             manifests.append(blob(MANIFEST, document(MANIFEST, **image)) | {"platform": {"architecture": arch, "os": "linux"}})
-            classic.append({"Config": path_of(image["config"]), "Layers": [path_of(layer) for layer in image["layers"]],
-                            "RepoTags": [name if arch == min(variants) else f"{name}-{arch}"]})
+            classic.append(
+                {
+                    "Config": path_of(image["config"]),
+                    "Layers": [path_of(layer) for layer in image["layers"]],
+                    "RepoTags": [name if arch == min(variants) else f"{name}-{arch}"],
+                }
+            )
         names = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name}
         indexes.append(blob(INDEX, document(INDEX, manifests=manifests)) | {"annotations": names})
     return files | {"index.json": document(INDEX, manifests=indexes), "manifest.json": json.dumps(classic).encode()}

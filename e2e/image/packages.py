@@ -1,4 +1,5 @@
 """Finds the Debian packages that files are from, on this machine or in a sysroot."""
+
 import dataclasses
 import functools
 import re

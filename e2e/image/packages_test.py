@@ -3,6 +3,7 @@
 The test identifies a file's package by Debian's checksums, independently of packages.py. If $AS_INSTALLED is not empty, a file that was
 modified on this machine causes only a warning. That is acceptable for a test run, but not for a release.
 """
+
 import hashlib
 import os
 import pathlib
@@ -23,8 +24,9 @@ def md5(data):
 
 def installed(package, architecture):
     """Returns the installed version and the package's files by checksum."""
-    version = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", f"{package}:{architecture}"],
-                             check=True, capture_output=True, text=True)
+    version = subprocess.run(
+        ["dpkg-query", "-W", "-f", "${Version}", f"{package}:{architecture}"], check=True, capture_output=True, text=True
+    )
     info = pathlib.Path("/var/lib/dpkg/info")
     file = next(file for file in (info / f"{package}:{architecture}.md5sums", info / f"{package}.md5sums") if file.exists())
     return version.stdout, dict(line.split(maxsplit=1) for line in file.read_text().splitlines())

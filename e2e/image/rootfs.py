@@ -3,6 +3,7 @@
 
 It has the programs, their shared libraries, CA certificates and the user nonroot, but no shell or package manager.
 """
+
 import argparse
 import hashlib
 import os

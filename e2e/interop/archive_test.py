@@ -30,12 +30,21 @@ class Archive:
         self.key_flag = f"--encryption-key-file={self.key}"
 
     def spawn(self, *args, env=None):
-        return GracefulProcess(self.work / f"archive-{secrets.token_hex(4)}.log", programs.FAIRLEADCTL, *args, self.key_flag,
-                               env=env or self.env).spawn()
+        return GracefulProcess(
+            self.work / f"archive-{secrets.token_hex(4)}.log", programs.FAIRLEADCTL, *args, self.key_flag, env=env or self.env
+        ).spawn()
 
     def start(self, *flags, env=None, wait=True):
-        process = self.spawn(*self.source.client_flags(), "snapshot", "archive", f"--to={self.url}", "--name=prod",
-                             "--upload-interval=100ms", *flags, env=env)
+        process = self.spawn(
+            *self.source.client_flags(),
+            "snapshot",
+            "archive",
+            f"--to={self.url}",
+            "--name=prod",
+            "--upload-interval=100ms",
+            *flags,
+            env=env,
+        )
         if wait:
             process.wait_for_log("archiving changes to")
         return process
@@ -55,9 +64,18 @@ class Archive:
     def restore(self, *flags):
         """Returns a running member with the restored data, and the result of the command."""
         member = Member(self.work, "r" + secrets.token_hex(4))
-        snapshot("restore", self.url, self.key_flag, f"--data-dir={member.data}", f"--name={member.name}",
-                 f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}",
-                 f"--result-file={self.work}/result", *flags, env=self.env)
+        snapshot(
+            "restore",
+            self.url,
+            self.key_flag,
+            f"--data-dir={member.data}",
+            f"--name={member.name}",
+            f"--initial-cluster={member.name}={member.peer_url}",
+            f"--initial-advertise-peer-urls={member.peer_url}",
+            f"--result-file={self.work}/result",
+            *flags,
+            env=self.env,
+        )
         return member.start(), json.loads((self.work / "result").read_text())
 
     def refuses(self, reason, *flags):
@@ -84,8 +102,12 @@ def metadata_of(member):
     ttls = {lease: member.call("lease/timetolive", {"ID": lease})["grantedTTL"] for lease in leases}
     users = {name: member.call("auth/user/get", {"name": name}).get("roles") for name in member.call("auth/user/list").get("users", [])}
     # A key that is newer than the consistent point brings its lease along, with the default TTL.
-    return ({lease: ttl for lease, ttl in ttls.items() if ttl != "60"}, users, member.call("auth/role/list").get("roles"),
-            member.request("GET", "/v2/keys/?recursive=true&sorted=true").json())
+    return (
+        {lease: ttl for lease, ttl in ttls.items() if ttl != "60"},
+        users,
+        member.call("auth/role/list").get("roles"),
+        member.request("GET", "/v2/keys/?recursive=true&sorted=true").json(),
+    )
 
 
 def random_write(rng, member, number, metadata):
@@ -94,8 +116,11 @@ def random_write(rng, member, number, metadata):
     put = {"key": second, "value": b64(str(number)), "lease": rng.choice([0, 0, *leases[:2]])}
     calls = [("kv/put", put)] * 6 + [
         ("kv/txn", {"success": [{"requestDeleteRange": {"key": first, "range_end": second}}, {"requestPut": put}]}),
-        ("lease/grant", {"TTL": 1000 + number}), ("auth/role/add", {"name": f"r{number}"}), ("v2", {}),
-        ("auth/user/add", {"name": f"u{number}", "options": {"no_password": True}})]
+        ("lease/grant", {"TTL": 1000 + number}),
+        ("auth/role/add", {"name": f"r{number}"}),
+        ("v2", {}),
+        ("auth/user/add", {"name": f"u{number}", "options": {"no_password": True}}),
+    ]
     calls += [("lease/revoke", {"ID": lease}) for lease in leases[:1]] + [("auth/user/delete", {"name": name}) for name in users[:1]]
     calls += [("auth/user/grant", {"user": name, "role": "root"}) for name in users[-1:]]
     method, body = rng.choice(calls)
@@ -156,8 +181,9 @@ def test_restores_to_random_points_match_the_source(work):
             earlier = rng.randint(int(max(1, int(member.call("maintenance/hashkv")["compact_revision"]))), state.revision)
             assert keys_of(member, revision=earlier) == by_revision[earlier].keys
             assert keys_of(member, revision=state.compacted) == by_revision[state.compacted].keys
-            assert metadata_of(member) in [s.metadata for s in states
-                                           if s.revision == result["metadataRevision"] and s.begin <= point + 0.001]
+            assert metadata_of(member) in [
+                s.metadata for s in states if s.revision == result["metadataRevision"] and s.begin <= point + 0.001
+            ]
         if number % 2:
             assert state.revision == revision
         else:
@@ -174,8 +200,11 @@ def test_damage_names_the_last_point_and_is_healed(archive, work, fault):
             other.put("other")
     files = sorted(archive.url.rglob("*.changes"))
     victim, data = files[2], files[2].read_bytes()
-    victim.write_bytes({"truncated": data[:-1], "flipped": data[:50] + bytes([data[50] ^ 1]) + data[51:],
-                        "duplicated": files[1].read_bytes()}.get(fault, next(other.url.rglob(victim.name)).read_bytes()))
+    victim.write_bytes(
+        {"truncated": data[:-1], "flipped": data[:50] + bytes([data[50] ^ 1]) + data[51:], "duplicated": files[1].read_bytes()}.get(
+            fault, next(other.url.rglob(victim.name)).read_bytes()
+        )
+    )
     if fault == "missing":
         victim.unlink()
     message = archive.refuses("Damaged")
@@ -328,8 +357,13 @@ def test_rollback_and_status_use_the_clusters_own_timeline(archive, work):
         with other.start():
             other.put("key", "foreign")
         end = archive.spans()[-1]["to"]
-        archiver.wait_until("a later time", lambda: source.put("key", "wrong") and seconds_of(
-            request("GET", f"http://127.0.0.1:{port}/status").json().get("lastRecoverableTime", end)) > seconds_of(end))
+        archiver.wait_until(
+            "a later time",
+            lambda: (
+                source.put("key", "wrong")
+                and seconds_of(request("GET", f"http://127.0.0.1:{port}/status").json().get("lastRecoverableTime", end)) > seconds_of(end)
+            ),
+        )
     for flag in "--to-rev=2", f"--to-time={end}":
         source.ctl("rollback", "--prefix=key", f"--from-archive={archive.url}", archive.key_flag, flag, "--yes")
         assert source.get("key") == "own"

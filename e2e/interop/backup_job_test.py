@@ -334,8 +334,11 @@ def test_sigterm_as_pid_1(work, source, command):
     url, result = "s3://backups/prod/20200101T000000Z-r1.db.zst", work / "result"
     args = {"save": ["--endpoints", source.url, "--to", url], "restore": [url, "--skip-existing", *new_dir(work)], "delete": [url]}
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        env = {"AWS_ACCESS_KEY_ID": secrets.token_hex(8), "AWS_SECRET_ACCESS_KEY": secrets.token_hex(8),
-               "AWS_ENDPOINT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}"}
+        env = {
+            "AWS_ACCESS_KEY_ID": secrets.token_hex(8),
+            "AWS_SECRET_ACCESS_KEY": secrets.token_hex(8),
+            "AWS_ENDPOINT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}",
+        }
         outer = Process(work / "job.log", "unshare", "--pid", "--kill-child", CTL, env=env)
         outer.spawn("snapshot", command, *args[command], "--result-file", result)
         silent.settimeout(TIMEOUT)

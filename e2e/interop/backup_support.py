@@ -12,8 +12,16 @@ from typing import Any
 from ctl_support import CTL, Reply, Request, http_server
 from harness import TIMEOUT, Member, Process, free_port, is_listening, programs, request, run
 
-EXIT_CODES = {"Unreachable": 2, "WrongKey": 3, "Damaged": 3, "ClusterUnavailable": 5, "AccessDenied": 6, "StoreFull": 6, "DiskFull": 6,
-              "InvalidArgument": 128}
+EXIT_CODES = {
+    "Unreachable": 2,
+    "WrongKey": 3,
+    "Damaged": 3,
+    "ClusterUnavailable": 5,
+    "AccessDenied": 6,
+    "StoreFull": 6,
+    "DiskFull": 6,
+    "InvalidArgument": 128,
+}
 
 
 class Bucket:
@@ -25,8 +33,16 @@ class Bucket:
         self.port, access, secret = free_port(), "A" + secrets.token_hex(8), secrets.token_hex(16)
         self.url = f"{scheme}://127.0.0.1:{self.port}"
         self.env = {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": secret, "AWS_ENDPOINT_URL": self.url}
-        server = Process(work / "s3.log", programs.go_program("versitygw", "versitygw"), "--port", f"127.0.0.1:{self.port}", *flags,
-                         "posix", self.root, env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": secret})
+        server = Process(
+            work / "s3.log",
+            programs.go_program("versitygw", "versitygw"),
+            "--port",
+            f"127.0.0.1:{self.port}",
+            *flags,
+            "posix",
+            self.root,
+            env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": secret},
+        )
         server.spawn().wait_until("the S3 server to listen", lambda: is_listening(self.port))
 
     def files(self) -> list[str]:
@@ -41,13 +57,19 @@ class Bucket:
         For each request, `inject` returns an HTTP status and S3 error code, None to forward it, or "lost" to forward it and drop
         the response.
         """
+
         def respond(incoming: Request, body: bytes) -> Reply | None:
             fault = inject(incoming)
             if isinstance(fault, tuple):
                 return fault[0], {}, f"<Error><Code>{fault[1]}</Code></Error>".encode()
             # The signature covers the Host header, so the headers are forwarded unchanged.
-            response = request(incoming.command, self.url + re.sub("^http://[^/]*", "", incoming.path), body,
-                               headers=dict(incoming.headers.items()), timeout=TIMEOUT)
+            response = request(
+                incoming.command,
+                self.url + re.sub("^http://[^/]*", "", incoming.path),
+                body,
+                headers=dict(incoming.headers.items()),
+                timeout=TIMEOUT,
+            )
             headers = {k: v for k, v in response.headers.items() if k.lower() not in ("content-length", "connection", "date", "server")}
             return None if fault == "lost" else (response.status, headers, response.body)
 

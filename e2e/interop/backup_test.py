@@ -142,8 +142,15 @@ def test_missing_bucket_or_backup(work, bucket, source):
 
 
 def test_clock_skew(work, bucket):
-    fails(work, "ClockSkewed", "verify", "s3://backups/a", env=bucket.env, prefix=("faketime", "-f", "-20m"),
-          stderr=r"local time 20\S+Z, server time 20\S+Z")
+    fails(
+        work,
+        "ClockSkewed",
+        "verify",
+        "s3://backups/a",
+        env=bucket.env,
+        prefix=("faketime", "-f", "-20m"),
+        stderr=r"local time 20\S+Z, server time 20\S+Z",
+    )
 
 
 def test_unreachable_store_or_proxy(work, bucket):
@@ -235,8 +242,11 @@ def test_proxy_variables_apply_to_the_store_but_not_to_members(bucket, source):
     with bucket.proxy(lambda request: seen.append(request.path)) as env:
         proxy = env["AWS_ENDPOINT_URL"]  # It rejects CONNECT, which gRPC would send.
         hidden = f"http://127.0.0.1:{free_port()}"
-        save(source, "s3://backups/a", env={**env, "AWS_ENDPOINT_URL": hidden, "http_proxy": proxy, "https_proxy": proxy,
-                                         "no_grpc_proxy": ".svc"})
+        save(
+            source,
+            "s3://backups/a",
+            env={**env, "AWS_ENDPOINT_URL": hidden, "http_proxy": proxy, "https_proxy": proxy, "no_grpc_proxy": ".svc"},
+        )
         assert seen and all(path.startswith(hidden + "/backups") for path in seen), seen
         assert len(bucket.files()) == 2
 

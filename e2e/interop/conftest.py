@@ -42,8 +42,12 @@ def backend(module_cluster: Cluster) -> Cluster:
 def certs(module_pki: Pki) -> SimpleNamespace:
     """Certificates from one CA. `nameless` has no Common Name, as etcd requires of a proxy's client certificate."""
     server = module_pki.issue("server")
-    return SimpleNamespace(ca=server.ca, server=server, client=module_pki.issue("client", names=""),
-                           nameless=module_pki.issue("nameless", cn="", names="DNS:proxy", usage="clientAuth"))
+    return SimpleNamespace(
+        ca=server.ca,
+        server=server,
+        client=module_pki.issue("client", names=""),
+        nameless=module_pki.issue("nameless", cn="", names="DNS:proxy", usage="clientAuth"),
+    )
 
 
 @pytest.fixture(scope="module")
@@ -73,8 +77,10 @@ def source(module_work: Path) -> Member:
 @pytest.fixture
 def tmpfs(work: Path, private_mounts: None) -> Callable[[str, str], Path]:
     """A function that mounts a tmpfs with the given name and options in `work`. The test runs in a private mount namespace."""
+
     def mount(name: str, options: str) -> Path:
         (work / name).mkdir()
         run("mount", "-t", "tmpfs", "-o", options, "none", work / name)
         return work / name
+
     return mount

@@ -93,6 +93,7 @@ Reply = tuple[int, dict[str, str], bytes]
 @contextlib.contextmanager
 def http_server(respond: Callable[[Request, bytes], Reply | None]) -> Iterator[str]:
     """Yields the URL of a mock server. `respond` returns the status, headers and body, or None to close the connection."""
+
     class Handler(Request):
         def do_GET(self) -> None:
             if reply := respond(self, self.rfile.read(int(self.headers.get("Content-Length", 0)))):

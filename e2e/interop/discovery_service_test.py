@@ -28,8 +28,13 @@ def expect(status, url, method="GET", body=None, headers=None, context=None):
 
 def new_service(work):
     """Returns a member of `fairlead discovery` with the default data directory, NAME.discovery, without starting it."""
-    return Member(work, unique_name("service"), subcommand=["discovery"], cwd=work,
-                  omit=["--data-dir", "--initial-cluster", "--advertise-client-urls"])
+    return Member(
+        work,
+        unique_name("service"),
+        subcommand=["discovery"],
+        cwd=work,
+        omit=["--data-dir", "--initial-cluster", "--advertise-client-urls"],
+    )
 
 
 @pytest.fixture
@@ -154,6 +159,7 @@ def test_one_client_cannot_take_all_tokens(work):
 @pytest.mark.parametrize("first_size, joins", [(1, False), (2, True)])
 def test_raising_the_size_creates_no_second_cluster(work, protocol, first_size, joins):
     """One server registers, the size is raised to 3, and two more start. They may join only if the cluster had not formed yet."""
+
     def set_size(size):
         registry.request("PUT", "/v2/keys/t/_config/size", form={"value": size}).check()
         registry.put("/_etcd/registry/t/_config/size", str(size))
@@ -190,6 +196,7 @@ def test_limits(work):
         cleanup.callback(connection.close)
         connection.request("GET", large.removeprefix(service.url) + "?wait=true&recursive=true")
         return connection.getresponse()
+
     with contextlib.ExitStack() as cleanup:
         waits = [wait() for _ in range(257)]
         assert [reply.status for reply in waits] == [200] * 256 + [503]
@@ -223,13 +230,22 @@ def test_expiry(work):
 
 def test_a_token_is_deleted_while_servers_wait(work, service):
     v2_url, v3_url = new_token(service, 3), new_token(service, 3)
-    waiting = [(spawn(work, programs.etcd(version="3.5"), "--discovery", v2_url), "unknown or has expired"),
-               (spawn(work, FAIRLEAD, "--discovery", v2_url), "token not found"),
-               (spawn(work, FAIRLEAD, *by_token(v3_url)), "token not found")]
+    waiting = [
+        (spawn(work, programs.etcd(version="3.5"), "--discovery", v2_url), "unknown or has expired"),
+        (spawn(work, FAIRLEAD, "--discovery", v2_url), "token not found"),
+        (spawn(work, FAIRLEAD, *by_token(v3_url)), "token not found"),
+    ]
     wait_for("all to wait", lambda: metric(service, "waits") == 3)
     for url in (v2_url, v3_url):
-        run("curl", "-fsS", "--unix-socket", admin_socket(service), "-XDELETE",
-            f"http://localhost/v2/keys/_etcd/registry/{by_token(url)[1]}?recursive=true", cwd=work)
+        run(
+            "curl",
+            "-fsS",
+            "--unix-socket",
+            admin_socket(service),
+            "-XDELETE",
+            f"http://localhost/v2/keys/_etcd/registry/{by_token(url)[1]}?recursive=true",
+            cwd=work,
+        )
     for server, text in waiting:
         assert_fails(server, text)
 
@@ -237,9 +253,17 @@ def test_a_token_is_deleted_while_servers_wait(work, service):
 def test_the_client_port_serves_discovery_only(work, service):
     token = by_token(new_token(service, 3))[1]
     assert ctl(service.url, "get", "--prefix", f"/_etcd/registry/{token}").stdout.split() == [f"/_etcd/registry/{token}/_config/size", "3"]
-    for command in ("get --prefix /_etcd/registry/", "put key value", f"put /_etcd/registry/{token}/_config/size 5",
-                    f"del --prefix /_etcd/registry/{token}", "member list", f"member add m --peer-urls {Member(work).peer_url}",
-                    "lease grant 5", "user add u --no-password", "snapshot save copy.db"):
+    for command in (
+        "get --prefix /_etcd/registry/",
+        "put key value",
+        f"put /_etcd/registry/{token}/_config/size 5",
+        f"del --prefix /_etcd/registry/{token}",
+        "member list",
+        f"member add m --peer-urls {Member(work).peer_url}",
+        "lease grant 5",
+        "user add u --no-password",
+        "snapshot save copy.db",
+    ):
         result = ctl(service.url, *command.split(), code=None, cwd=work)
         assert result.returncode != 0 and "PermissionDenied desc = discovery service: " in result.stderr, command
     for path in ("/v2/keys/_etcd/registry", "/v2/members", "/v3/kv/range", "/debug/requests", "/config/local/log"):
@@ -277,8 +301,20 @@ def test_administration(work):
 
     restored = new_service(work)
     admin("snapshot", "save", "tokens.db")
-    fairleadctl("snapshot", "restore", "tokens.db", "--name", restored.name, "--data-dir", restored.name + ".discovery",
-                "--initial-cluster", f"{restored.name}={restored.peer_url}", "--initial-advertise-peer-urls", restored.peer_url, cwd=work)
+    fairleadctl(
+        "snapshot",
+        "restore",
+        "tokens.db",
+        "--name",
+        restored.name,
+        "--data-dir",
+        restored.name + ".discovery",
+        "--initial-cluster",
+        f"{restored.name}={restored.peer_url}",
+        "--initial-advertise-peer-urls",
+        restored.peer_url,
+        cwd=work,
+    )
     listing = expect(200, f"{restored.start().url}/{token}")["node"]
     assert len(listing["nodes"]) == 2 and listing["ttl"] > 0 and metric(restored, "tokens") == 1, listing
 
@@ -302,8 +338,10 @@ def test_in_a_cluster(work):
     password = secrets.token_hex(8)
     for command in (f"user add root:{password}", f"user add other:{password}", "user grant-role root root", "auth enable"):
         ctl(service.url, *command.split())
-    root, other = ({"Authorization": call(service.url, "auth/authenticate", {"name": name, "password": password})["token"]}
-                   for name in ("root", "other"))
+    root, other = (
+        {"Authorization": call(service.url, "auth/authenticate", {"name": name, "password": password})["token"]}
+        for name in ("root", "other")
+    )
     for headers in ({}, other):
         assert "root role" in expect(401, service.url + "/new", headers=headers)
     assert "Authorization" in expect(200, service.url + "/")
@@ -350,13 +388,18 @@ def test_a_put_returns_the_previous_entry(work, service):
     spawn(work, FAIRLEAD, "--discovery-token", by_token(new_token(service, 1))[1], *endpoints, "--discovery-user", "nobody:x").ready()
 
 
-@pytest.mark.parametrize("command, text", [
-    ("--fairlead-discovery-token-ttl 1h", "set --fairlead-discovery-service too"),
-    ("discovery --fairlead-discovery-service=false", "always runs the discovery service"), ("discovery --proxy on", "remove --proxy"),
-    ("discovery --fairlead-discovery-token-ttl 0", "from 1s"), ("discovery --fairlead-discovery-tokens-max 0", "a positive integer"),
-    ("discovery --fairlead-discovery-size-max 1025", "from 1 to"),
-    ("discovery --fairlead-discovery-service-url example.com", "http[s]://HOST"),
-])
+@pytest.mark.parametrize(
+    "command, text",
+    [
+        ("--fairlead-discovery-token-ttl 1h", "set --fairlead-discovery-service too"),
+        ("discovery --fairlead-discovery-service=false", "always runs the discovery service"),
+        ("discovery --proxy on", "remove --proxy"),
+        ("discovery --fairlead-discovery-token-ttl 0", "from 1s"),
+        ("discovery --fairlead-discovery-tokens-max 0", "a positive integer"),
+        ("discovery --fairlead-discovery-size-max 1025", "from 1 to"),
+        ("discovery --fairlead-discovery-service-url example.com", "http[s]://HOST"),
+    ],
+)
 def test_invalid_flags(work, command, text):
     args = command.split()
     assert_fails(new_service(work).spawn(*args[1:]) if args[0] == "discovery" else spawn(work, FAIRLEAD, *args), text)

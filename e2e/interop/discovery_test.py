@@ -165,8 +165,9 @@ def test_etcd_and_fairlead_read_each_others_entries(work):
 
 
 def test_over_tls(work, certs, registry_program, members):
-    registry, tls_url = start_with_tls_port(work, "--enable-v2", *TIMING, *certs.server.server_flags(), *certs.server.client_auth_flags(),
-                                            program=registry_program)
+    registry, tls_url = start_with_tls_port(
+        work, "--enable-v2", *TIMING, *certs.server.server_flags(), *certs.server.client_auth_flags(), program=registry_program
+    )
     client = ("--discovery-cert", certs.client.cert, "--discovery-key", certs.client.key)
     bootstrap(members, make_token(registry, base=tls_url), "--discovery-cacert", certs.ca, *client)
     bootstrap([new_server(work, "system", env={"SSL_CERT_FILE": certs.ca})], make_token(registry, 1, "system", tls_url), *client)
@@ -265,8 +266,10 @@ def test_documented_recovery_of_an_entry_without_its_marker_file(registry, membe
 
 def test_a_single_member_cluster_keeps_its_data_and_is_not_bootstrapped_twice(work, registry):
     registry.put("/_etcd/registry/one/_config/size", "1")
-    for name, flags in (("v2", ("-discovery", make_token(registry, 1))),
-                        ("v3", ("--discovery-token", "one", "--discovery-endpoints", registry.url))):
+    for name, flags in (
+        ("v2", ("-discovery", make_token(registry, 1))),
+        ("v3", ("--discovery-token", "one", "--discovery-endpoints", registry.url)),
+    ):
         alone = launch_new(work, name, *flags, *TIMING).ready()
         alone.kill()
         alone.spawn().ready().wait_for_log("discovery is ignored")
@@ -291,11 +294,13 @@ def test_errors_from_the_fairlead_discovery_service(work):
     url = wait_for("a token", lambda: send("GET", service.url + "/new?size=2").strip())
     token = url.rpartition("/")[2]
     first = after_log(launch_new(work, "first", "-discovery", url), "waiting for peers")
-    for flags, expected in ((("-discovery", f"{service.url}/{'0' * len(token)}"), "size key not found"),
-                            (("-discovery", url[:-1]), "size key not found"),
-                            (("-discovery", service.url + "/new?size=3"), "contains no token"),
-                            (("--discovery-token", "0" * len(token), "--discovery-endpoints", service.url), "expired"),
-                            (("--discovery-token", token, "--discovery-endpoints", service.url), "or the same --discovery-token")):
+    for flags, expected in (
+        (("-discovery", f"{service.url}/{'0' * len(token)}"), "size key not found"),
+        (("-discovery", url[:-1]), "size key not found"),
+        (("-discovery", service.url + "/new?size=3"), "contains no token"),
+        (("--discovery-token", "0" * len(token), "--discovery-endpoints", service.url), "expired"),
+        (("--discovery-token", token, "--discovery-endpoints", service.url), "or the same --discovery-token"),
+    ):
         assert expected in fatal_error(launch_new(work, "late", *flags))
     assert first.stop() == 0
 
@@ -310,8 +315,11 @@ def test_a_registry_with_users(work):
     assert "--discovery-user" in fatal_error(launch(server, "-discovery", url))
     bootstrap([server], url, "--discovery-user", "root:open sesame")
     assert "sesame" not in server.log()
-    for flags in (("--discovery-user=root:sesame",), ("-discovery-password", "sesame"),
-                  ("--discovery", url.replace("//", "//root:sesame@"))):
+    for flags in (
+        ("--discovery-user=root:sesame",),
+        ("-discovery-password", "sesame"),
+        ("--discovery", url.replace("//", "//root:sesame@")),
+    ):
         call(server.url, "kv/put", {"key": b64("written")})
         server.kill()
         launch(server, "-discovery", url, *flags).ready()

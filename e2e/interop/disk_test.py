@@ -26,10 +26,12 @@ def start(member):
 @pytest.fixture
 def member_on_disk(work, tmpfs):
     """A function that starts a member whose data directory is a tmpfs with the given mount options."""
+
     def create(options, *flags):
         member = Member(work, flags=flags)
         member.data = tmpfs("data", options)
         return start(member)
+
     return create
 
 
@@ -103,9 +105,11 @@ def filled(directory):
 
 def wait_for_a_rejected_write(member, directory):
     """Keeps a filled disk full meanwhile, because the member may free enough space by shrinking its log."""
+
     def rejected():
         take_free_space(directory)
         return "space exceeded" in put_error(member)
+
     wait_for("a rejected write", rejected, 30)
 
 

@@ -13,14 +13,17 @@ def overwrite(*paths):
         path.write_bytes(b"x" * path.stat().st_size)
 
 
-@pytest.mark.parametrize(("reason", "damage", "flags"), [
-    pytest.param("DataMissing", shutil.rmtree, [], id="no_directory"),
-    pytest.param("DataDamaged", lambda data: (data / "manifest").unlink(), [], id="no_manifest"),
-    pytest.param("DataDamaged", lambda data: overwrite(data / "manifest"), [], id="corrupt_manifest"),
-    pytest.param("DataDamaged", lambda data: shutil.rmtree(data / "log"), [], id="no_log"),
-    pytest.param("DataDamaged", lambda data: overwrite(*(data / "log").iterdir()), [], id="corrupt_log"),
-    pytest.param("Error", lambda data: None, ["--listen-metrics-urls=unix:///no/such/folder/socket"], id="cannot_listen"),
-])
+@pytest.mark.parametrize(
+    ("reason", "damage", "flags"),
+    [
+        pytest.param("DataMissing", shutil.rmtree, [], id="no_directory"),
+        pytest.param("DataDamaged", lambda data: (data / "manifest").unlink(), [], id="no_manifest"),
+        pytest.param("DataDamaged", lambda data: overwrite(data / "manifest"), [], id="corrupt_manifest"),
+        pytest.param("DataDamaged", lambda data: shutil.rmtree(data / "log"), [], id="no_log"),
+        pytest.param("DataDamaged", lambda data: overwrite(*(data / "log").iterdir()), [], id="corrupt_log"),
+        pytest.param("Error", lambda data: None, ["--listen-metrics-urls=unix:///no/such/folder/socket"], id="cannot_listen"),
+    ],
+)
 def test_exit_reasons(work, reason, damage, flags):
     result = work / "result"
     member = Member(work / ("a" * 200), flags=[f"--fairlead-termination-log={result}"]).start()
@@ -37,8 +40,9 @@ def test_only_an_empty_store_has_no_data(work, member):
 
     def no_data():
         shutil.rmtree(work / "restored", ignore_errors=True)
-        fairleadctl("snapshot", "restore", f"file://{store}", "--backup-name=*", f"--data-dir={work}/restored", f"--result-file={result}",
-                    code=None)
+        fairleadctl(
+            "snapshot", "restore", f"file://{store}", "--backup-name=*", f"--data-dir={work}/restored", f"--result-file={result}", code=None
+        )
         return json.loads(result.read_text()).get("noData")
 
     assert no_data() is True

@@ -41,8 +41,18 @@ def restore(member, program, snapshot):
     """Replaces the member's data with the snapshot and restarts it."""
     member.kill()
     shutil.rmtree(member.data)
-    run(program, "snapshot", "restore", snapshot, "--data-dir", member.data, "--initial-cluster", member.initial_cluster,
-        "--initial-advertise-peer-urls", member.peer_url)
+    run(
+        program,
+        "snapshot",
+        "restore",
+        snapshot,
+        "--data-dir",
+        member.data,
+        "--initial-cluster",
+        member.initial_cluster,
+        "--initial-advertise-peer-urls",
+        member.peer_url,
+    )
     member.start("--initial-cluster-state=existing")
 
 
@@ -163,8 +173,15 @@ def test_invalid_requests_write_nothing(member):
     assert_rejected("key not found", member, "put", "k", "--ignore-value", "--keep-versions=1")
     assert_rejected("keep-versions", member, "txn", input="\nput k v --keep-versions=1\n\n\n")
     root, writer = f"root:{secrets.token_hex()}", f"writer:{secrets.token_hex()}"
-    for words in (f"user add {root}", "user grant-role root root", f"user add {writer}", "role add writer",
-                  "role grant-permission writer readwrite k", "user grant-role writer writer", "auth enable"):
+    for words in (
+        f"user add {root}",
+        "user grant-role root root",
+        f"user add {writer}",
+        "role add writer",
+        "role grant-permission writer readwrite k",
+        "user grant-role writer writer",
+        "auth enable",
+    ):
         ctl(member, *words.split())
     assert_rejected("permission denied", member, "put", "k", "v", "--keep-versions=1", f"--user={writer}")
     assert put(member, "k", "v", "--keep-versions=10000", f"--user={root}") == 2

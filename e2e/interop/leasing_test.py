@@ -21,6 +21,7 @@ KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
 
 def fields(message):
     """Decodes a protobuf message into a map from field number to the field's last value."""
+
     def number():
         nonlocal at
         value = shift = 0
@@ -28,11 +29,12 @@ def fields(message):
             value, shift, at = value | (message[at] & 127) << shift, shift + 7, at + 1
             if message[at - 1] < 128:
                 return value
+
     out, at = {}, 0
     while at < len(message):
         tag, value = number(), number()
         if tag & 7 == 2:
-            value, at = message[at:at + value], at + value
+            value, at = message[at : at + value], at + value
         out[tag >> 3] = value
     return out
 
@@ -84,6 +86,7 @@ def test_reads_from_the_cache(work, backend):
     def calls():
         line = 'grpc_server_started_total{grpc_method="Txn",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
         return sum(m.metrics()[name] for m in backend for name in (line, line.replace("Txn", "Range")))
+
     proxy = Proxy(work, addresses(backend), LEASING)
     with Client(proxy) as client:
         ctl(proxy.address, "put", "hot", "1")
@@ -128,6 +131,7 @@ def test_no_stale_read_among_three_proxies(work, backend):
                 for key, floor in list(acknowledged.items()):
                     value = client.get(key)
                     assert int(value or 0) >= floor, f"{key} is {value} after {floor}"
+
     with ExitStack() as stack:
         proxies = [stack.enter_context(Proxy(work, addresses(backend), LEASING, kind=kind)) for kind in ("fairlead", "fairlead", "etcd")]
         pool = stack.enter_context(ThreadPoolExecutor())
@@ -194,8 +198,16 @@ def log_in(member, name):
 def test_users(work, kind):
     member = start_member(work, "--bcrypt-cost=4", kind=kind)
     proxy = Proxy(work, member.address, LEASING)
-    for line in ("user add root:pw", "user add ann:pw", "user add bob:pw", "role add ann", "user grant-role ann ann",
-                 "role grant-permission ann readwrite k", "role grant-permission ann readwrite own/ --prefix", "put k secret"):
+    for line in (
+        "user add root:pw",
+        "user add ann:pw",
+        "user add bob:pw",
+        "role add ann",
+        "user grant-role ann ann",
+        "role grant-permission ann readwrite k",
+        "role grant-permission ann readwrite own/ --prefix",
+        "put k secret",
+    ):
         ctl(proxy.address, *line.split())
     warm_cache(proxy, "k")
     ctl(proxy.address, "auth", "enable")
@@ -228,6 +240,7 @@ def test_keep_alives_are_merged_and_survive_member_failures(work, cluster):
             client.send_message(call, field(1, lease))
         assert client.wait(lambda: all(len(call.messages()) == count for call, count in zip(calls, counts, strict=True)))
         return {fields(call.messages()[-1]).get(3, 0) for call in calls}
+
     proxy = Proxy(work, addresses(cluster))
     with Client(proxy) as client:
         lease = int(ctl(proxy.address, "lease", "grant", "300").stdout.split()[1], 16)

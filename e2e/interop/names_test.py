@@ -20,9 +20,24 @@ def ctl(private_network, work):
     run("sh", "-ec", NETWORK)
     (work / "hosts").write_text("2001:db8::9 dual.example\n127.0.0.1 localhost plain.example dual.example\n")
     (work / "resolv.conf").write_text("nameserver 192.0.2.9\noptions timeout:30\n")
-    return lambda endpoint, *args: run("unshare", "--mount", "sh", "-ec", WITH_RESOLVER_FILES, "sh", programs.FAIRLEADCTL,
-                                       "--dial-timeout=10s", "--command-timeout=10s", "--endpoints", endpoint, *args,
-                                       cwd=work, code=None).stdout
+    return lambda endpoint, *args: (
+        run(
+            "unshare",
+            "--mount",
+            "sh",
+            "-ec",
+            WITH_RESOLVER_FILES,
+            "sh",
+            programs.FAIRLEADCTL,
+            "--dial-timeout=10s",
+            "--command-timeout=10s",
+            "--endpoints",
+            endpoint,
+            *args,
+            cwd=work,
+            code=None,
+        ).stdout
+    )
 
 
 @pytest.mark.parametrize("name", ["plain.example", "dual.example"])
@@ -40,8 +55,23 @@ def test_two_cas_with_the_same_subject(ctl, work, pki, bundle):
     cas = {name: pki.ca(name, cn="same") for name in ("old", "new", "other")}
     certificate = pki.issue("member", ca="new")
     # Sign it again without authorityKeyIdentifier, so that only the signature identifies the issuer.
-    run("openssl", "x509", "-req", "-in", "member.csr", "-CA", "new.crt", "-CAkey", "new.key", "-out", certificate.cert,
-        "-extfile", "/dev/stdin", input="subjectAltName=IP:127.0.0.1\nauthorityKeyIdentifier=none\n", cwd=pki.directory)
+    run(
+        "openssl",
+        "x509",
+        "-req",
+        "-in",
+        "member.csr",
+        "-CA",
+        "new.crt",
+        "-CAkey",
+        "new.key",
+        "-out",
+        certificate.cert,
+        "-extfile",
+        "/dev/stdin",
+        input="subjectAltName=IP:127.0.0.1\nauthorityKeyIdentifier=none\n",
+        cwd=pki.directory,
+    )
     member = Member(work, tls=certificate).start()
     (work / "bundle").write_text("".join(cas[name].cert.read_text() for name in bundle))
     assert (ctl(member.url, "--cacert=bundle", "put", "a", "1") == "OK\n") == ("new" in bundle)

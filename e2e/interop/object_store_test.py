@@ -50,8 +50,17 @@ def authorization(request, secret):
     credential, listed = re.search("Credential=([^,]*), SignedHeaders=([^,]*)", request.headers["Authorization"]).groups()
     names, scope = [name for name in listed.split(";") if name in request.headers], credential.split("/", 1)[1]
     url = urllib.parse.urlsplit(request.path)
-    canonical = "\n".join([request.command, url.path, url.query, *(f"{name}:{request.headers[name]}" for name in names), "",
-                           ";".join(names), request.headers["x-amz-content-sha256"]])
+    canonical = "\n".join(
+        [
+            request.command,
+            url.path,
+            url.query,
+            *(f"{name}:{request.headers[name]}" for name in names),
+            "",
+            ";".join(names),
+            request.headers["x-amz-content-sha256"],
+        ]
+    )
     text = "\n".join(["AWS4-HMAC-SHA256", request.headers["x-amz-date"], scope, hashlib.sha256(canonical.encode()).hexdigest()])
     mac = b"AWS4" + secret.encode()
     for part in (*scope.split("/"), text):
@@ -61,6 +70,7 @@ def authorization(request, secret):
 
 def with_sessions(bucket, respond=lambda _: None):
     """versitygw refuses session tokens that it has not issued. This checks that one is signed, and signs the request without it."""
+
     def check(request):
         secret, given = bucket.env["AWS_SECRET_ACCESS_KEY"], request.headers["Authorization"]
         if "x-amz-security-token" not in given or given != authorization(request, secret):
@@ -98,10 +108,21 @@ def test_profiles(work):
     common = f"s3 =\n  addressing_style = path\nregion = eu-west-3\nendpoint_url = {bucket.url}\n"
     output = write(f"{work}/key s.json", json.dumps({"Version": 1, **keys(bucket)}))
     write(f"{work}/.aws/credentials", f"\ufeff# comment\r\n[default]\r\n{lines}")
-    write(f"{work}/.aws/config", f"[default]\n{common}aws_secret_access_key = old\n" + "".join(
-        f"[profile {name}]\n{common}{text}\n" for name, text in {
-            "keys": lines, "process": f'credential_process = cat "{output}"', "broken": "credential_process = false",
-            "half": "aws_access_key_id = a", "loop": f"role_arn = {ROLE}\nsource_profile = loop", "sso": "sso_account_id = 1"}.items()))
+    write(
+        f"{work}/.aws/config",
+        f"[default]\n{common}aws_secret_access_key = old\n"
+        + "".join(
+            f"[profile {name}]\n{common}{text}\n"
+            for name, text in {
+                "keys": lines,
+                "process": f'credential_process = cat "{output}"',
+                "broken": "credential_process = false",
+                "half": "aws_access_key_id = a",
+                "loop": f"role_arn = {ROLE}\nsource_profile = loop",
+                "sso": "sso_account_id = 1",
+            }.items()
+        ),
+    )
     env = {"HOME": work}
     for profile in ("", "keys", "process"):
         listing({**env, "AWS_PROFILE": profile})
@@ -112,8 +133,11 @@ def test_profiles(work):
 
 def test_a_profile_assumes_a_role(work, bucket):
     with issuer(bucket) as (sts, calls), with_sessions(bucket) as env:
-        config = write(f"{work}/config", f"[default]\nrole_arn = {ROLE}\nsource_profile = base\nexternal_id = a&b\n"
-                                         f"[profile base]\naws_access_key_id = BASE\naws_secret_access_key = {secrets.token_hex()}\n")
+        config = write(
+            f"{work}/config",
+            f"[default]\nrole_arn = {ROLE}\nsource_profile = base\nexternal_id = a&b\n"
+            f"[profile base]\naws_access_key_id = BASE\naws_secret_access_key = {secrets.token_hex()}\n",
+        )
         listing(without_keys(env, work, AWS_CONFIG_FILE=config, AWS_ENDPOINT_URL_STS=sts))
         [call] = calls
         assert (call["Action"], call["RoleArn"], call["ExternalId"]) == ("AssumeRole", ROLE, "a&b")
@@ -143,13 +167,19 @@ def test_container_credentials_expire_during_an_upload(work, bucket, source):
         token = secrets.token_hex()
         env = without_keys(store, work, AWS_CONTAINER_CREDENTIALS_FULL_URI=agent + "/v1/credentials")
         assert_error(listing({**env, "AWS_CONTAINER_AUTHORIZATION_TOKEN": "a\r\nInjected: b"}, code=None), "line break")
-        save(source, STORE, env={**env, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": write(f"{work}/token", token),
-                              "http_proxy": env["AWS_ENDPOINT_URL"]})
+        save(
+            source,
+            STORE,
+            env={**env, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": write(f"{work}/token", token), "http_proxy": env["AWS_ENDPOINT_URL"]},
+        )
         assert calls == [{"Authorization": token}] * 2
 
 
-@pytest.mark.parametrize(("flags", "expected"), [(["--s3-sse", "AES256"], ("AES256", None)),
-                                                 (["--s3-sse-kms-key-id", "alias/a"], ("aws:kms", "alias/a"))], ids=["AES256", "KMS"])
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [(["--s3-sse", "AES256"], ("AES256", None)), (["--s3-sse-kms-key-id", "alias/a"], ("aws:kms", "alias/a"))],
+    ids=["AES256", "KMS"],
+)
 def test_every_upload_has_a_checksum_and_the_encryption_headers(bucket, source, flags, expected):
     requests = []
     with bucket.proxy(requests.append) as env:
@@ -162,15 +192,33 @@ def test_every_upload_has_a_checksum_and_the_encryption_headers(bucket, source, 
 
 
 def test_a_bucket_with_object_lock(bucket, source):
-    run("curl", "-fsS", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", ":".join(keys(bucket).values()),
-        "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-H", "x-amz-bucket-object-lock-enabled: true", bucket.url + "/locked")
+    run(
+        "curl",
+        "-fsS",
+        "-X",
+        "PUT",
+        "--aws-sigv4",
+        "aws:amz:us-east-1:s3",
+        "--user",
+        ":".join(keys(bucket).values()),
+        "-H",
+        "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+        "-H",
+        "x-amz-bucket-object-lock-enabled: true",
+        bucket.url + "/locked",
+    )
     save(source, "s3://locked/a", env=bucket.env)
     snapshot("verify", "s3://locked/a", env=bucket.env)
 
 
 def test_invalid_options_store_nothing(work, bucket, source):
-    for flags, text in {"--s3-sse=": "is empty", "--s3-sse-kms-key-id=": "is empty", "--s3-sse=aes": "AES256",
-                        "--s3-sse=AES256 --s3-sse-kms-key-id=k": "aws:kms", "--s3-addressing-style=host": "virtual"}.items():
+    for flags, text in {
+        "--s3-sse=": "is empty",
+        "--s3-sse-kms-key-id=": "is empty",
+        "--s3-sse=aes": "AES256",
+        "--s3-sse=AES256 --s3-sse-kms-key-id=k": "aws:kms",
+        "--s3-addressing-style=host": "virtual",
+    }.items():
         assert_error(save(source, STORE, *flags.split(), env=bucket.env, code=None), text)
     assert_error(save(source, work, "--s3-sse=AES256", code=None), "local path")
     assert not bucket.files()

@@ -8,8 +8,14 @@ from proxies import Proxy, ctl, spawn_ctl
 
 # Fields of etcd's startup log record that Fairlead omits.
 OMITTED = {
-    "git-sha", "go-version", "go-os", "go-arch",  # These describe etcd's build.
-    "snapshot-count", "max-wals", "max-snapshots", "v2-deprecation",  # These flags have no effect, and each logs a warning.
+    "git-sha",
+    "go-version",
+    "go-os",
+    "go-arch",  # These describe etcd's build.
+    "snapshot-count",
+    "max-wals",
+    "max-snapshots",
+    "v2-deprecation",  # These flags have no effect, and each logs a warning.
     "initial-election-tick-advance",
     "local-address",  # Fairlead does not choose the source address of outgoing connections.
 }
@@ -28,18 +34,47 @@ def settings(server):
 
 
 def test_settings_are_in_the_log(work):
-    flags = ["--auto-compaction-retention", "2", "--heartbeat-interval", "200", "--election-timeout", "2400",
-             "--feature-gates", "InitialCorruptCheck=true", "--quota-backend-bytes", "1000000000", "--cors", "http://a:1,http://b:2"]
+    flags = [
+        "--auto-compaction-retention",
+        "2",
+        "--heartbeat-interval",
+        "200",
+        "--election-timeout",
+        "2400",
+        "--feature-gates",
+        "InitialCorruptCheck=true",
+        "--quota-backend-bytes",
+        "1000000000",
+        "--cors",
+        "http://a:1,http://b:2",
+    ]
     etcd, fairlead = start_member(work, *flags, kind="etcd"), start_member(work, *flags, "--discovery-user", "name:secret")
     expected, actual = settings(etcd), settings(fairlead)
     assert actual["discovery-user"] == "name"
     assert "secret" not in fairlead.log()
     missing = set(expected) - set(actual) - OMITTED
     assert not missing, missing
-    same = ["etcd-version", "name", "heartbeat-interval", "election-timeout", "cors", "initial-cluster-state",
-            "initial-cluster-token", "quota-backend-bytes", "max-request-bytes", "max-concurrent-streams", "pre-vote",
-            "compact-check-time-interval", "auto-compaction-mode", "auto-compaction-retention",
-            "member-initialized", "max-learners", "discovery-dial-timeout", "downgrade-check-interval", "force-new-cluster"]
+    same = [
+        "etcd-version",
+        "name",
+        "heartbeat-interval",
+        "election-timeout",
+        "cors",
+        "initial-cluster-state",
+        "initial-cluster-token",
+        "quota-backend-bytes",
+        "max-request-bytes",
+        "max-concurrent-streams",
+        "pre-vote",
+        "compact-check-time-interval",
+        "auto-compaction-mode",
+        "auto-compaction-retention",
+        "member-initialized",
+        "max-learners",
+        "discovery-dial-timeout",
+        "downgrade-check-interval",
+        "force-new-cluster",
+    ]
     different = {name: (expected[name], actual[name]) for name in same if expected[name] != actual[name]}
     assert not different, different
     assert actual["listen-client-urls"] == fairlead.url
@@ -51,6 +86,7 @@ def test_deprecated_flags_log_warnings(work):
 
     def warnings(server):
         return {line["msg"] for line in startup_records(server) if line["level"] == "warn" and "deprecated" in str(line["msg"])}
+
     assert warnings(etcd)
     assert warnings(etcd) <= warnings(fairlead)
 
@@ -65,6 +101,7 @@ def test_a_watch_closed_by_its_client_counts_as_canceled(work, kind):
     def count(code):
         prefix = f'grpc_server_handled_total{{grpc_code="{code}",grpc_method="Watch",'
         return sum(value for name, value in server.metrics().items() if name.startswith(prefix))
+
     server = start_member(work, kind=kind)
     with spawn_ctl(work, server.url, "watch", "a"):
         wait_for("the watcher", lambda: server.metrics()["etcd_debugging_mvcc_watcher_total"] == 1)

@@ -59,8 +59,18 @@ class Proxy(Listener):
 
     def __init__(self, work: Path, endpoints: str, *flags: object, kind: str = "fairlead", **options: Any) -> None:
         super().__init__(work, f"{kind}-proxy", **options)
-        self.command = [server_program(kind), "grpc-proxy", "start", "--listen-addr", self.address, "--endpoints", endpoints,
-                        "--advertise-client-url", self.address, *flags]
+        self.command = [
+            server_program(kind),
+            "grpc-proxy",
+            "start",
+            "--listen-addr",
+            self.address,
+            "--endpoints",
+            endpoints,
+            "--advertise-client-url",
+            self.address,
+            *flags,
+        ]
         self.spawn().wait_for_log("started gRPC proxy")
 
 

@@ -32,6 +32,7 @@ def remove_member(cluster, member):
         rows = [line.split(", ") for line in ctl(live, "member", "list").stdout.splitlines()]
         ids = [row[0] for row in rows if row[2] == member.name]
         return not ids or try_ctl(live, "member", "remove", ids[0])
+
     wait_for("the removal", removed)
     member.stop()
 
@@ -70,9 +71,16 @@ def test_readonly(work, member):
     ctl(proxy.address, "alarm", "list")
     for method, path in (("PUT", "/v2/keys/k"), ("DELETE", "/v2/keys/k"), ("POST", "/v3/kv/put")):
         assert request(method, proxy.url + path, '{"key":"YQ=="}').status == 501
-    for args, stdin in ((["put", "a", "c"], None), (["del", "a"], None), (["txn"], "\nget a\n\ndel a\n\n"),
-                        (["lease", "grant", "5"], None), (["compact", "1"], None), (["defrag"], None),
-                        (["user", "add", "u:p"], None), (["member", "remove", "1"], None)):
+    for args, stdin in (
+        (["put", "a", "c"], None),
+        (["del", "a"], None),
+        (["txn"], "\nget a\n\ndel a\n\n"),
+        (["lease", "grant", "5"], None),
+        (["compact", "1"], None),
+        (["defrag"], None),
+        (["user", "add", "u:p"], None),
+        (["member", "remove", "1"], None),
+    ):
         assert "read-only" in ctl(proxy.address, *args, input=stdin, code=None).stderr, args
     assert ctl(member.address, "get", "a").stdout == "a\nb\n" and value_at(proxy.url) == "1"
 
@@ -124,8 +132,10 @@ def test_read_timeout(work, member):
 
 def test_grpc_calls_avoid_a_frozen_member(work, cluster):
     """The calls time out long before a keepalive ping is due."""
+
     def all_calls_succeed(proxy):
         return all(try_ctl(proxy.address, "--command-timeout=1s", "put", "a", "b") for _ in range(6))
+
     proxy = ModeProxy(work, "frozen", "--proxy=on", "--initial-cluster", cluster.initial_cluster)
     wait_for("all members", lambda: len(proxy.endpoints()) == 3 and all_calls_succeed(proxy))
     cluster[0].send_signal(signal.SIGSTOP)
@@ -139,8 +149,17 @@ def test_fallback(work):
     only = Member(work, "only", omit=["--initial-cluster"]).start("--discovery", token)
     wait_for("the member", lambda: try_set(only.url, "1"))
     peer = f"http://127.0.0.1:{free_port()}"
-    second = ("--name", "second", "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--discovery", token,
-              "--advertise-client-urls=http://127.0.0.1:1")
+    second = (
+        "--name",
+        "second",
+        "--listen-peer-urls",
+        peer,
+        "--initial-advertise-peer-urls",
+        peer,
+        "--discovery",
+        token,
+        "--advertise-client-urls=http://127.0.0.1:1",
+    )
     assert_start_fails("full", 1, "--data-dir", work / "second.data", *second, "--discovery-fallback=exit")
     with ModeProxy(work, "second", *second) as proxy, ModeProxy(work, "third", "--proxy=on", "--discovery", token) as third:
         assert value_at(proxy.url) == value_at(third.url) == "1" and "falling back to proxy" in proxy.log()
@@ -154,7 +173,8 @@ def test_config_file(work, member):
     url = f"http://127.0.0.1:{free_port()}"
     (work / "proxy.yaml").write_text(
         f"proxy: on\nproxy-refresh-interval: 500\ndiscovery-fallback: proxy\nfairlead-scrub-interval: 1h\ndata-dir: {work}/file.data\n"
-        f"listen-client-urls: {url}\ninitial-cluster: {member.initial_cluster}\n")
+        f"listen-client-urls: {url}\ninitial-cluster: {member.initial_cluster}\n"
+    )
     proxy = Process(work / "proxy.log", programs.FAIRLEAD, "--config-file", work / "proxy.yaml").spawn()
     proxy.wait_until("a write", lambda: try_set(url, "1"))
     assert value_at(member.url) == "1"
@@ -170,9 +190,18 @@ def test_data_directory_of_a_member(member):
     assert_start_fails("has the data of a member", 1, "--proxy=on", "--data-dir", member.data)
 
 
-@pytest.mark.parametrize("text", [
-    "", "{", "[]", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', '{"PeerURLs":["x"]}', '{"PeerURLs":["http://a:1"],"ClusterID":"z"}',
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "{",
+        "[]",
+        '{"PeerURLs":[]}',
+        '{"PeerURLs":[1]}',
+        '{"PeerURLs":["x"]}',
+        '{"PeerURLs":["http://a:1"],"ClusterID":"z"}',
+    ],
+)
 def test_damaged_cluster_file(work, text):
     (work / "damaged/proxy").mkdir(parents=True)
     (work / "damaged/proxy/cluster").write_text(text)
@@ -222,12 +251,26 @@ def test_tls(work, certs, secure):
 
 def test_clients_do_not_act_as_the_user_of_the_proxy_certificate(work, certs, secure):
     cert, key = install(work, certs.client)
-    flags = ("--proxy=on", "--initial-cluster", "a=" + secure.peer_url, "--trusted-ca-file", certs.ca, "--client-key-file", key,
-             "--client-cert-file", cert)
+    flags = (
+        "--proxy=on",
+        "--initial-cluster",
+        "a=" + secure.peer_url,
+        "--trusted-ca-file",
+        certs.ca,
+        "--client-key-file",
+        key,
+        "--client-cert-file",
+        cert,
+    )
     secure.send_signal(signal.SIGSTOP)
     with ModeProxy(work, "at-start", *flags) as proxy, spawn_ctl(work, proxy.address, "put", "early", "1") as put:
-        wait_for("the call", lambda: 'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1'
-                 in request("GET", proxy.url + "/metrics").text)
+        wait_for(
+            "the call",
+            lambda: (
+                'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1'
+                in request("GET", proxy.url + "/metrics").text
+            ),
+        )
         secure.send_signal(signal.SIGCONT)
         assert put.wait() != 0 and secure.ctl("get", "early").stdout == ""
     proxy = ModeProxy(work, "changing", *flags, "--proxy-refresh-interval=100")
@@ -246,6 +289,7 @@ def test_a_certificate_that_gets_a_common_name_is_not_used(work, certs, secure):
     def file_was_rejected():
         assert request("GET", proxy.url + "/metrics").status == 200, "each request opens a new connection"
         return "Common Name (client)" in proxy.log()
+
     wait_for("a warning", file_was_rejected)
     assert request("POST", proxy.url + "/v3/kv/put", '{"key":"YQ==","value":"Yg=="}').status == 400
     assert ctl(proxy.address, "put", "a", "b", code=None).returncode != 0
@@ -254,8 +298,19 @@ def test_a_certificate_that_gets_a_common_name_is_not_used(work, certs, secure):
 
 def test_proxy_mode_keeps_its_certificate_for_grpc(work, certs, secure):
     cert, key = install(work, certs.nameless)
-    proxy = ModeProxy(work, "proxy", "--proxy=on", "--initial-cluster", "a=" + secure.peer_url, "--trusted-ca-file", certs.ca,
-                      "--client-cert-file", cert, "--client-key-file", key)
+    proxy = ModeProxy(
+        work,
+        "proxy",
+        "--proxy=on",
+        "--initial-cluster",
+        "a=" + secure.peer_url,
+        "--trusted-ca-file",
+        certs.ca,
+        "--client-cert-file",
+        cert,
+        "--client-key-file",
+        key,
+    )
     ctl(proxy.address, "put", "a", "b")
     enable_auth(secure)
     install(work, certs.client)
@@ -278,8 +333,15 @@ def test_a_truncated_response_is_an_error_over_http2(work, certs, member):
 def test_a_member_advertises_the_proxy(work):
     port = free_port()
     member = start_member(work, f"--advertise-client-urls=http://localhost:{port}")
-    proxy = ModeProxy(work, "loop", "--proxy=on", "--initial-cluster", member.initial_cluster,
-                      f"--listen-client-urls=http://127.0.0.1:{port}", "--proxy-refresh-interval=20")
+    proxy = ModeProxy(
+        work,
+        "loop",
+        "--proxy=on",
+        "--initial-cluster",
+        member.initial_cluster,
+        f"--listen-client-urls=http://127.0.0.1:{port}",
+        "--proxy-refresh-interval=20",
+    )
     proxy.wait_for_log("advertises an address of this proxy")
     assert request("GET", f"http://127.0.0.1:{port}/v2/config/local/proxy").json() == {"endpoints": []}
     time.sleep(0.5)
@@ -307,6 +369,7 @@ def test_gateway_follows_membership(work):
 
     def serving():
         return request("GET", f"http://{gateway.address}/v2/stats/self").json()["name"]
+
     new = add_member(cluster).ready()
     wait_for("the new member", lambda: any("endpoints found" in line and new.url in line for line in gateway.log().splitlines()))
     assert {serving() for _ in range(6)} == {cluster[0].name}, "--endpoints come first"

@@ -48,7 +48,7 @@ def test_acknowledged_writes_are_saved(work, cluster):
     before = checksums(data)
     done = save(file, data)
     assert done.stderr == ""
-    expected = fr"Snapshot saved at {file}\nServer version 3\.7\.0\nRevision {revision}\nLast log entry: term \d+, index \d+\n"
+    expected = rf"Snapshot saved at {file}\nServer version 3\.7\.0\nRevision {revision}\nLast log entry: term \d+, index \d+\n"
     assert re.fullmatch(expected, done.stdout), done.stdout
     assert checksums(data) == before
     assert os.stat(file).st_mode & 0o777 == 0o600
@@ -116,17 +116,20 @@ def stopped(module_work):
     return module_work
 
 
-@pytest.mark.parametrize(("args", "code", "message"), [
-    ("f --data-dir nowhere", 1, "no such file or directory"),
-    ("f --data-dir file", 1, "Not a directory"),
-    ("f --data-dir empty", 1, "is empty"),
-    ("f --data-dir .", 1, "not a member's data directory"),
-    ("f --data-dir etcd.data", 1, "--skip-hash-check"),
-    ("file --data-dir fairlead.data", 5, "exists: remove it, or specify another file"),
-    ("empty --data-dir fairlead.data", 5, "is a directory: specify a new file"),
-    ("nowhere/f --data-dir fairlead.data", 5, "could not open"),
-    ("f --wal-dir fairlead.data", 128, "--data-dir"),
-])
+@pytest.mark.parametrize(
+    ("args", "code", "message"),
+    [
+        ("f --data-dir nowhere", 1, "no such file or directory"),
+        ("f --data-dir file", 1, "Not a directory"),
+        ("f --data-dir empty", 1, "is empty"),
+        ("f --data-dir .", 1, "not a member's data directory"),
+        ("f --data-dir etcd.data", 1, "--skip-hash-check"),
+        ("file --data-dir fairlead.data", 5, "exists: remove it, or specify another file"),
+        ("empty --data-dir fairlead.data", 5, "is a directory: specify a new file"),
+        ("nowhere/f --data-dir fairlead.data", 5, "could not open"),
+        ("f --wal-dir fairlead.data", 128, "--data-dir"),
+    ],
+)
 def test_invalid_arguments_change_nothing(stopped, args, code, message):
     before = checksums(stopped)
     assert message in fairleadctl("snapshot", "save", *args.split(), cwd=stopped, code=code).stderr

@@ -51,8 +51,21 @@ class V2Member(Member):
         return ctl(self, *args, program=programs.etcd("etcdctl"), **options).stdout.strip()
 
     def restore(self, source, *flags, tool=CTL):
-        return run(tool, "snapshot", "restore", source, "--data-dir", self.data, "--name", self.name,
-                   "--initial-cluster", self.initial_cluster, "--initial-advertise-peer-urls", self.peer_url, *flags)
+        return run(
+            tool,
+            "snapshot",
+            "restore",
+            source,
+            "--data-dir",
+            self.data,
+            "--name",
+            self.name,
+            "--initial-cluster",
+            self.initial_cluster,
+            "--initial-advertise-peer-urls",
+            self.peer_url,
+            *flags,
+        )
 
     def tree(self):
         """Returns all nodes, including hidden ones, with their indexes and expiration times."""
@@ -87,12 +100,22 @@ def fill(member, seed, count=100):
         if indexes and rng.random() < 0.5:
             path = rng.choice(sorted(indexes))
         value, index = rng.choice(("x", "y", "<ü>\n", b"\xff\x00")), indexes.get(path, 1)
-        method, form = rng.choice((
-            ("PUT", {"value": value}), ("PUT", {"value": value, "ttl": 3600}), ("PUT", {"dir": "true", "ttl": 3600}),
-            ("POST", {"value": value}), ("PUT", {"value": value, "prevIndex": index}), ("PUT", {"value": value, "prevValue": "x"}),
-            ("PUT", {"value": value, "prevExist": "false"}), ("PUT", {"dir": "true", "prevExist": "true", "ttl": 7200}),
-            ("PUT", {"refresh": "true", "ttl": 7200}), ("DELETE", {"prevIndex": index}), ("DELETE", {"dir": "true"}),
-            ("DELETE", {"recursive": "true"} if path.count("/") > 1 else {})))
+        method, form = rng.choice(
+            (
+                ("PUT", {"value": value}),
+                ("PUT", {"value": value, "ttl": 3600}),
+                ("PUT", {"dir": "true", "ttl": 3600}),
+                ("POST", {"value": value}),
+                ("PUT", {"value": value, "prevIndex": index}),
+                ("PUT", {"value": value, "prevValue": "x"}),
+                ("PUT", {"value": value, "prevExist": "false"}),
+                ("PUT", {"dir": "true", "prevExist": "true", "ttl": 7200}),
+                ("PUT", {"refresh": "true", "ttl": 7200}),
+                ("DELETE", {"prevIndex": index}),
+                ("DELETE", {"dir": "true"}),
+                ("DELETE", {"recursive": "true"} if path.count("/") > 1 else {}),
+            )
+        )
         status, body = member.keys(method, path, **form)
         if status < 300:
             indexes[path] = body["node"]["modifiedIndex"]
@@ -214,8 +237,11 @@ def test_path_with_invalid_utf8(work):
     assert m.use(FAIRLEAD).start().keys("GET", "/%EF%BF%BD/k")[1].get("node", {}).get("value") == "swapped"
 
 
-@pytest.mark.parametrize(("path", "form", "status", "message"), [("/k", {"prevValue": b"\xfe"}, 412, "has a prevValue that may differ"),
-                                                                 ("/%FE", {}, 201, "one of several paths")], ids=["value", "path"])
+@pytest.mark.parametrize(
+    ("path", "form", "status", "message"),
+    [("/k", {"prevValue": b"\xfe"}, 412, "has a prevValue that may differ"), ("/%FE", {}, 201, "one of several paths")],
+    ids=["value", "path"],
+)
 def test_ambiguous_write_with_invalid_utf8_is_rejected(work, path, form, status, message):
     m = V2Member(work)
     m.use(ETCD["3.5"]).start()
@@ -243,8 +269,16 @@ def test_path_in_the_log_collides_with_one_in_a_snap_file(work):
 def test_duplicate_path_in_a_snap_file_is_read_as_etcd_reads_it(work):
     m, restored = members(work, 2)
     m.use(ETCD["3.5"]).start("--snapshot-count=1")
-    for path in ("/dirs/%FE/both", "/dirs/%FE/first/k", "/dirs/%FF/both", "/dirs/%FF/second",
-                 "/files/%FE", "/files/%FF", "/mixed/%FE/k", "/mixed/%FF"):
+    for path in (
+        "/dirs/%FE/both",
+        "/dirs/%FE/first/k",
+        "/dirs/%FF/both",
+        "/dirs/%FF/second",
+        "/files/%FE",
+        "/files/%FF",
+        "/mixed/%FE/k",
+        "/mixed/%FF",
+    ):
         assert m.keys("PUT", path, value=path)[0] == 201
     snapshot_and_stop(m)
     warnings = restored.restore(max(m.data.glob("member/snap/*.snap"))).stderr
@@ -257,8 +291,9 @@ def test_duplicate_path_in_a_snap_file_is_read_as_etcd_reads_it(work):
     assert "keeping the last one" in m.log()
 
 
-@pytest.mark.parametrize(("version", "message"), [("3.5", "--fairlead-drop-v2-keys"),
-                                                  ("3.4", "Such a snapshot does not include v2 keys")], ids=["3.5", "3.4"])
+@pytest.mark.parametrize(
+    ("version", "message"), [("3.5", "--fairlead-drop-v2-keys"), ("3.4", "Such a snapshot does not include v2 keys")], ids=["3.5", "3.4"]
+)
 def test_purged_log_without_a_snap_file_is_rejected(work, version, message):
     m, backup = members(work, 2)
     m.use(ETCD[version]).start()
@@ -359,9 +394,11 @@ def test_backup_of_a_running_member(work):
 def test_mistyped_backups_are_refused(work):
     m, backup = members(work, 2)
     m.use(ETCD["3.5"]).start()
-    for flags, message in ((("--data-dir", m.data, "--backup-dir", backup.data, "--backup-wal-dir", "--with-v3"), "needs an argument"),
-                       (("--data-dir", m.data / "member", "--backup-dir", backup.data), "pass its parent"),
-                       (("--data-dir", m.data, "--backup-dir", backup.data, "--with-v3"), "Stop etcd")):
+    for flags, message in (
+        (("--data-dir", m.data, "--backup-dir", backup.data, "--backup-wal-dir", "--with-v3"), "needs an argument"),
+        (("--data-dir", m.data / "member", "--backup-dir", backup.data), "pass its parent"),
+        (("--data-dir", m.data, "--backup-dir", backup.data, "--with-v3"), "Stop etcd"),
+    ):
         done = run(CTL, "backup", *flags, code=None, env=V2)
         assert done.returncode != 0 and message in done.stderr, done.stderr
 

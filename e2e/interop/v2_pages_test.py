@@ -48,11 +48,14 @@ def enable_auth(url):
 
 # ---- comparison with etcd
 
+
 def comparable(response, member):
     text = response.text.replace(str(member.port), "CLIENT").replace(str(member.peer_port), "PEER")
-    text = re.sub(r'\b[0-9a-f]{12,16}\b', "ID", re.sub(r'([iI]ndex":)\d+', r"\1N", text))
-    headers = {name.lower(): value if name.lower() in ("content-type", "allow", "x-content-type-options") else ""
-               for name, value in response.headers.items()}
+    text = re.sub(r"\b[0-9a-f]{12,16}\b", "ID", re.sub(r'([iI]ndex":)\d+', r"\1N", text))
+    headers = {
+        name.lower(): value if name.lower() in ("content-type", "allow", "x-content-type-options") else ""
+        for name, value in response.headers.items()
+    }
     return response.status, headers, text
 
 
@@ -67,6 +70,7 @@ def compare_with_etcd(work, script):
                 response = member.request(method, path, encode(body), headers=headers)
                 transcript.append(((method, path, body), comparable(response, member)))
                 return response
+
             script(send)
             transcripts.append(transcript)
     differences = [f"{a[0]}\n  etcd: {a[1]}\n  Fairlead: {b[1]}" for a, b in zip(*transcripts, strict=True) if a[1] != b[1]]
@@ -78,9 +82,31 @@ def test_routes_and_members_match_etcd(work):
     port, other_port = free_ports(2)
 
     def script(send):
-        for path in ("members", "members/", "members/x", "members/leader/", "machines", "machines/", "stats", "stats/", "stats/self/",
-                     "stats/x", "auth", "auth/", "auth/x", "auth/enable/", "auth/users", "auth/users/", "auth/users/a/b",
-                     "auth/users/a%2Fb", "auth/users/%2e%2e", "auth/users/a/", "auth/roles", "auth/roles/%2e", "auth/roles/a/b"):
+        for path in (
+            "members",
+            "members/",
+            "members/x",
+            "members/leader/",
+            "machines",
+            "machines/",
+            "stats",
+            "stats/",
+            "stats/self/",
+            "stats/x",
+            "auth",
+            "auth/",
+            "auth/x",
+            "auth/enable/",
+            "auth/users",
+            "auth/users/",
+            "auth/users/a/b",
+            "auth/users/a%2Fb",
+            "auth/users/%2e%2e",
+            "auth/users/a/",
+            "auth/roles",
+            "auth/roles/%2e",
+            "auth/roles/a/b",
+        ):
             for method in ("GET", "HEAD", "PUT", "POST", "DELETE", "PATCH"):
                 send(method, "/v2/" + path)
         for path in ("stats/self", "stats/leader", "stats/store", "auth/enable", "members/leader"):
@@ -88,9 +114,26 @@ def test_routes_and_members_match_etcd(work):
             send("HEAD", "/v2/" + path)
         me = json.loads(send("GET", "/v2/members/leader").text)
         own = "/v2/members/" + me["id"]
-        for body in ("", "{", "x", "{x", '{"a" 1}', "{}x", "{}", "null", "[]", "1", '{"peerURLs":[]}', '{"peerURLs":"u"}',
-                     '{"peerURLs":[true]}', '{"peerURLs":[null]}', {"peerURLs": ["ftp://127.0.0.1:1"]}, {"peerURLs": ["http://127.0.0.1"]},
-                     {"PEERurls": [f"http://127.0.0.1:{port}/p"]}, {"peerURLs": me["peerURLs"]}):
+        for body in (
+            "",
+            "{",
+            "x",
+            "{x",
+            '{"a" 1}',
+            "{}x",
+            "{}",
+            "null",
+            "[]",
+            "1",
+            '{"peerURLs":[]}',
+            '{"peerURLs":"u"}',
+            '{"peerURLs":[true]}',
+            '{"peerURLs":[null]}',
+            {"peerURLs": ["ftp://127.0.0.1:1"]},
+            {"peerURLs": ["http://127.0.0.1"]},
+            {"PEERurls": [f"http://127.0.0.1:{port}/p"]},
+            {"peerURLs": me["peerURLs"]},
+        ):
             send("POST", "/v2/members", body, JSON)
         urls = {"peerURLs": [f"http://127.0.0.1:{p}" for p in sorted((port, other_port), reverse=True)]}
         for kind in ("text/plain", "Application/JSON", "Application/JSON ; charset=utf-8"):
@@ -100,6 +143,7 @@ def test_routes_and_members_match_etcd(work):
         send("PUT", own, {"peerURLs": me["peerURLs"]}, JSON)
         send("GET", "/v2/stats/leader")
         send("POST", "/v2/members", urls, JSON)  # This comes last because the cluster loses its quorum.
+
     assert compare_with_etcd(work, script) == {200, 201, 204, 400, 404, 405, 409, 415, 500}
 
 
@@ -118,21 +162,44 @@ def test_users_roles_and_permissions_match_etcd(work):
         read_auth_state()
         for method in ("PUT", "DELETE"):
             send(method, "/v2/auth/enable")
-        for body in ("{", "null", "[]", '{"user":1,"role":1}', '{"user":"y","role":"y"}', '{"USER":"x","Role":"x","more":1} rest',
-                     '{"user":"x","role":"x","grant":1}'):
+        for body in (
+            "{",
+            "null",
+            "[]",
+            '{"user":1,"role":1}',
+            '{"user":"y","role":"y"}',
+            '{"USER":"x","Role":"x","more":1} rest',
+            '{"user":"x","role":"x","grant":1}',
+        ):
             send("PUT", "/v2/auth/users/x", body)
             send("PUT", "/v2/auth/roles/x", body)
         role("app", permissions=kv(["/b", "/app/*"], ["/app/w*"]))
-        for fields in ({}, {"grant": kv(["/b"])}, {"grant": kv(None, ["/app/w*"])}, {"grant": kv(["/<a>"])}, {"revoke": kv(["/none"])},
-                       {"grant": kv(["/c"]), "revoke": kv(["/<a>"])}, {"grant": kv(["/d"]), "permissions": kv(["/e"])}):
+        for fields in (
+            {},
+            {"grant": kv(["/b"])},
+            {"grant": kv(None, ["/app/w*"])},
+            {"grant": kv(["/<a>"])},
+            {"revoke": kv(["/none"])},
+            {"grant": kv(["/c"]), "revoke": kv(["/<a>"])},
+            {"grant": kv(["/d"]), "permissions": kv(["/e"])},
+        ):
             role("app", **fields)
         role("empty", grant={})
         role("missing", grant=kv(["/a"]))
         role("root")
         role("root", grant=kv(["/a"]))
         user("ann", password=PASSWORD)
-        for fields in ({}, {}, {"grant": ["app", "x"]}, {"grant": ["app"]}, {"revoke": ["x"]}, {"revoke": ["x"]},
-                       {"roles": ["x"], "grant": ["x"]}, {"roles": ["x"], "password": PASSWORD}, {"password": "p" * 73}):
+        for fields in (
+            {},
+            {},
+            {"grant": ["app", "x"]},
+            {"grant": ["app"]},
+            {"revoke": ["x"]},
+            {"revoke": ["x"]},
+            {"roles": ["x"], "grant": ["x"]},
+            {"roles": ["x"], "password": PASSWORD},
+            {"password": "p" * 73},
+        ):
             user("ann", **fields)
         user("bob", grant=["app"])
         user("bob", password=OTHER_PASSWORD, roles=["missing", "app"])
@@ -154,8 +221,14 @@ def test_users_roles_and_permissions_match_etcd(work):
                 send("GET", "/v2/keys" + path, None, credentials)
             for path in ("/app/w", "/app/x"):
                 send("PUT", "/v2/keys" + path, "value=2", FORM | credentials)
-        for credentials in (basic("bob", OTHER_PASSWORD), basic("bob"), basic("nobody"), {"Authorization": "Basic !"},
-                    {"Authorization": "Bearer x"}, {"Authorization": AS_ROOT["Authorization"].replace("Basic", "bASIC")}):
+        for credentials in (
+            basic("bob", OTHER_PASSWORD),
+            basic("bob"),
+            basic("nobody"),
+            {"Authorization": "Basic !"},
+            {"Authorization": "Bearer x"},
+            {"Authorization": AS_ROOT["Authorization"].replace("Basic", "bASIC")},
+        ):
             send("GET", "/v2/keys/c", None, credentials)
         user("ann", AS_ROOT, password=OTHER_PASSWORD)
         for credentials in (basic("ann"), basic("ann", OTHER_PASSWORD)):
@@ -163,17 +236,27 @@ def test_users_roles_and_permissions_match_etcd(work):
         for path in ("users/root", "roles/root", "enable", "users/root", "users/root", "roles/app", "roles/app"):
             send("DELETE", "/v2/auth/" + path, None, AS_ROOT)
         read_auth_state()
+
     assert compare_with_etcd(work, script) == {200, 201, 400, 401, 403, 404, 409, 500}
 
 
 # ---- one member
 
+
 def test_store_statistics_count_operations(work):
     s = start_member(work, *FAST)
-    for status, method, path in ((201, "PUT", "a?value=1"), (200, "PUT", "a?value=1"), (200, "GET", "a"), (404, "GET", "b"),
-                                 (412, "PUT", "a?prevExist=false"), (200, "PUT", "a?prevExist=true&value=1"),
-                                 (412, "PUT", "a?prevValue=2"), (200, "DELETE", "a?prevValue=1"), (404, "DELETE", "a"),
-                                 (201, "POST", "q?ttl=1")):
+    for status, method, path in (
+        (201, "PUT", "a?value=1"),
+        (200, "PUT", "a?value=1"),
+        (200, "GET", "a"),
+        (404, "GET", "b"),
+        (412, "PUT", "a?prevExist=false"),
+        (200, "PUT", "a?prevExist=true&value=1"),
+        (412, "PUT", "a?prevValue=2"),
+        (200, "DELETE", "a?prevValue=1"),
+        (404, "DELETE", "a"),
+        (201, "POST", "q?ttl=1"),
+    ):
         expect(status, s.url, method, "/v2/keys/" + path)
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", s.port, timeout=60)) as watcher:
         watcher.request("GET", "/v2/keys/never?wait=true")
@@ -183,7 +266,8 @@ def test_store_statistics_count_operations(work):
         assert s.request("GET", "/v2/stats/store").text == (
             '{"getsSuccess":1,"getsFail":1,"setsSuccess":2,"setsFail":0,"deleteSuccess":0,"deleteFail":1,"updateSuccess":1,'
             '"updateFail":0,"createSuccess":1,"createFail":1,"compareAndSwapSuccess":0,"compareAndSwapFail":1,'
-            '"compareAndDeleteSuccess":1,"compareAndDeleteFail":0,"expireCount":1,"watchers":1}')
+            '"compareAndDeleteSuccess":1,"compareAndDeleteFail":0,"expireCount":1,"watchers":1}'
+        )
 
 
 def test_v3_authentication_blocks_v2_membership_changes(work):
@@ -214,6 +298,7 @@ def test_the_common_name_identifies_the_user(work, pki):
 
 # ---- three members
 
+
 @pytest.fixture
 def cluster(work):
     return Cluster(work, flags=[*FAST, "--strict-reconfig-check=false"]).start()
@@ -236,6 +321,7 @@ def test_concurrent_changes_of_a_role_are_all_kept(cluster):
                 expect(404, cluster[(i + 1) % 3].url, "GET", "/v2/keys" + key, None, basic("ann"))
             else:
                 expect(401, url, "GET", "/v2/keys" + key, None, basic("ann"))
+
         list(pool.map(change, range(36), ["grant"] * 36))
         list(pool.map(change, range(18), ["revoke"] * 18))
         wait_for("the audit line", lambda: '"updated a v2 role"' in cluster[0].log() and '"by-user":"root"' in cluster[0].log())
@@ -309,6 +395,7 @@ def test_statistics_of_leader_and_followers(cluster):
 
     def followers():
         return expect(200, leader.url, "GET", "/v2/stats/leader")["followers"]
+
     wait_for("two pings", lambda: all(f["counts"]["success"] >= 2 for f in followers().values()))
     assert set(followers()) == {self_stats(follower)["id"], self_stats(other)["id"]}
     for latency in (f["latency"] for f in followers().values()):

@@ -20,8 +20,7 @@ class Client:
         self.connection = http.client.HTTPConnection("127.0.0.1", member.port, timeout=60)
 
     def send(self, method, path, **form):
-        self.connection.request(method, path, urllib.parse.urlencode(form),
-                                {"Content-Type": "application/x-www-form-urlencoded"})
+        self.connection.request(method, path, urllib.parse.urlencode(form), {"Content-Type": "application/x-www-form-urlencoded"})
         return self.connection.getresponse()
 
     def keys(self, method, path, **form):
@@ -62,7 +61,9 @@ def test_enable_v2(work, flags, statuses):
 def test_v2_keys_are_invisible_to_v3(member):
     before = json.loads(ctl(member.url, "endpoint", "hashkv", "-w", "json").stdout)
     assert Client(member).keys("PUT", "/message", value="Hello world") == (
-        201, {"action": "set", "node": {"key": "/message", "value": "Hello world", "modifiedIndex": 2, "createdIndex": 2}})
+        201,
+        {"action": "set", "node": {"key": "/message", "value": "Hello world", "modifiedIndex": 2, "createdIndex": 2}},
+    )
     assert json.loads(ctl(member.url, "endpoint", "hashkv", "-w", "json").stdout) == before
     assert ctl(member.url, "get", "--prefix", "").stdout == ""
 
@@ -88,8 +89,7 @@ def test_history_and_expiry_survive_a_kill(member):
     member.start()
     c = Client(member)
     events = [c.keys("GET", f"/d?wait=true&recursive=true&waitIndex={i}")[1] for i in (2, 3, 4)]
-    assert [(e["action"], e["node"]["key"]) for e in events] == [
-        ("set", "/d/gone"), ("set", "/d/stays"), ("expire", "/d/gone")]
+    assert [(e["action"], e["node"]["key"]) for e in events] == [("set", "/d/gone"), ("set", "/d/stays"), ("expire", "/d/gone")]
 
 
 def test_a_slow_stream_catches_up_or_is_closed(member):
@@ -165,8 +165,9 @@ def test_memory_is_bounded_by_the_quota(member):
 
 def test_a_client_that_disconnects_before_its_wait_starts_leaves_no_watcher(member):
     for _ in range(20):
-        with raw_get(member, "/v2/keys/?quorum=true HTTP/1.1\r\nHost: x\r\n\r\nPUT /v2/keys/a HTTP/1.1\r\nHost: x\r\n\r\n"
-                        "GET /v2/keys/k?wait=true") as c:
+        with raw_get(
+            member, "/v2/keys/?quorum=true HTTP/1.1\r\nHost: x\r\n\r\nPUT /v2/keys/a HTTP/1.1\r\nHost: x\r\n\r\nGET /v2/keys/k?wait=true"
+        ) as c:
             c.shutdown(socket.SHUT_WR)
             while c.recv(4096):  # until the server has closed it
                 pass

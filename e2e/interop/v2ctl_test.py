@@ -67,38 +67,165 @@ def two_members(work):
 # ---- v2 commands
 
 IN_EACH_FORMAT = [
-    "set /k v", "set k '<a> & \"ü\"' --ttl 900", "get /k", "get -q --sort k", "set --swap-with-value no k x", "update k w",
-    "set --swap-with-value w k ''", "mk /d/a 1", "mk /d/a 2", "mk --in-order --ttl 900 /d/q job", "mkdir /d/e --ttl 900",
-    "setdir /d/f", "updatedir --ttl 800 /d/f", "ls", "ls -r -p /d", "ls /k", "ls /d/e", "get /d", "watch --after-index 1 /k",
-    "watch -r --after-index 1 /d", "rm --with-value 1 /d/a", "rmdir /d/e", "rmdir /k", "rm -r /d",
+    "set /k v",
+    "set k '<a> & \"ü\"' --ttl 900",
+    "get /k",
+    "get -q --sort k",
+    "set --swap-with-value no k x",
+    "update k w",
+    "set --swap-with-value w k ''",
+    "mk /d/a 1",
+    "mk /d/a 2",
+    "mk --in-order --ttl 900 /d/q job",
+    "mkdir /d/e --ttl 900",
+    "setdir /d/f",
+    "updatedir --ttl 800 /d/f",
+    "ls",
+    "ls -r -p /d",
+    "ls /k",
+    "ls /d/e",
+    "get /d",
+    "watch --after-index 1 /k",
+    "watch -r --after-index 1 /d",
+    "rm --with-value 1 /d/a",
+    "rmdir /d/e",
+    "rmdir /k",
+    "rm -r /d",
 ]
 IN_ONE_FORMAT = [
-    "get /none", "get", "ls /none", "set", "set k", ("set k", b"from\nstdin\0\xff\n"), "get k", "set k -5", "set -- k --ttl",
-    "set k -- v", "set k a b c", "set k v --ttl -1", "set -ttl=0x300 k v", "-o extended get k", "set --swap-with-index 1 k v",
-    "set --swap-with-index -1 k v", "set '/a b/?#%+ü' 'x+y &z=%'", "set //a/./b/../c/ v", "set /_hidden v", "ls --recursive /",
-    "ls -r / -p", "ls / --r", "get ''", "set / v", "update none v", "update", "mk", ("mk m", b"v"), "mk /k/below v", "mkdir",
-    "mkdir /a", "setdir /a", "setdir /m", "updatedir /none", "updatedir /m extra", "rm", "rm /a", "rm --dir /a", "rm --dir /m",
-    "rm --with-index 1 k", "rm --with-value no k", "rm /none", "rmdir", "rmdir /a", "watch", "exec-watch", "exec-watch k",
-    "exec-watch --after-index 1 k -- /no/such/program", "-o table get k", "--no-sync get k", "--debug get k",
-    "--total-timeout 0 get k", "--timeout 0 get k", "--nosuch get k", "get --prefix k", "get --no-sync k", "set --ttl", "set --ttl x k v",
-    "--timeout 5 get k", "get --sort=maybe k", "nosuch", "help nosuch", "member nosuch", "--ca-file /no/such/file get k",
+    "get /none",
+    "get",
+    "ls /none",
+    "set",
+    "set k",
+    ("set k", b"from\nstdin\0\xff\n"),
+    "get k",
+    "set k -5",
+    "set -- k --ttl",
+    "set k -- v",
+    "set k a b c",
+    "set k v --ttl -1",
+    "set -ttl=0x300 k v",
+    "-o extended get k",
+    "set --swap-with-index 1 k v",
+    "set --swap-with-index -1 k v",
+    "set '/a b/?#%+ü' 'x+y &z=%'",
+    "set //a/./b/../c/ v",
+    "set /_hidden v",
+    "ls --recursive /",
+    "ls -r / -p",
+    "ls / --r",
+    "get ''",
+    "set / v",
+    "update none v",
+    "update",
+    "mk",
+    ("mk m", b"v"),
+    "mk /k/below v",
+    "mkdir",
+    "mkdir /a",
+    "setdir /a",
+    "setdir /m",
+    "updatedir /none",
+    "updatedir /m extra",
+    "rm",
+    "rm /a",
+    "rm --dir /a",
+    "rm --dir /m",
+    "rm --with-index 1 k",
+    "rm --with-value no k",
+    "rm /none",
+    "rmdir",
+    "rmdir /a",
+    "watch",
+    "exec-watch",
+    "exec-watch k",
+    "exec-watch --after-index 1 k -- /no/such/program",
+    "-o table get k",
+    "--no-sync get k",
+    "--debug get k",
+    "--total-timeout 0 get k",
+    "--timeout 0 get k",
+    "--nosuch get k",
+    "get --prefix k",
+    "get --no-sync k",
+    "set --ttl",
+    "set --ttl x k v",
+    "--timeout 5 get k",
+    "get --sort=maybe k",
+    "nosuch",
+    "help nosuch",
+    "member nosuch",
+    "--ca-file /no/such/file get k",
 ]
 MEMBERS = [
-    "member list", "member list x", "cluster-health", "member add", "member add m nourl", "member remove", "member remove default",
-    "member remove 1234", "member update 1234", "member update 1234 http://127.0.0.1:1", "member update 1234 nourl",
+    "member list",
+    "member list x",
+    "cluster-health",
+    "member add",
+    "member add m nourl",
+    "member remove",
+    "member remove default",
+    "member remove 1234",
+    "member update 1234",
+    "member update 1234 http://127.0.0.1:1",
+    "member update 1234 nourl",
 ]
 ROOT = f"-u root:{PASSWORD}"
 AUTH = [
-    "user list", "role list", "auth enable", "auth disable", f"user add root:{PASSWORD}", ("user add u", PASSWORD.encode() + b"\r\n"),
-    "user add", "user list", "user list x", "user get u", "user get none", "role add r", "role add r", "role add", "role get none",
-    "role grant r --path '/r/*' --rw", "role grant r --path /w --write", "role grant --read --path /o r", "role grant r --path /o --read",
-    "role grant r --path o --read", "role grant r --read", "role grant r --path /o", "role grant r --path /o --read --write", "role get r",
-    "role revoke r --path /o --readwrite", "role revoke r --path /o --read", "role revoke none --path /o --read", "role add s", "role list",
-    "user grant u --roles r --roles s", "user get u", "user grant u --roles r", "user grant u", "user revoke --roles s u",
-    ("user passwd u", b" new" + PASSWORD.encode() + b" \n"), "auth enable x", "auth enable", "user list", f"{ROOT} user list",
-    f"{ROOT} role revoke guest --path '/*' --rw", "set /r/k v", "-u u:wrong set /r/k v", f"-u u:new{PASSWORD} set /other v",
-    ("-u u set /r/k", b"new" + PASSWORD.encode() + b"\nthe value"), f"{ROOT} get /r/k", f"{ROOT} user remove root", "auth disable",
-    f"{ROOT} auth disable", "user remove u", "user remove u", "role remove r", "role remove r", ("user passwd none", b"x\n"),
+    "user list",
+    "role list",
+    "auth enable",
+    "auth disable",
+    f"user add root:{PASSWORD}",
+    ("user add u", PASSWORD.encode() + b"\r\n"),
+    "user add",
+    "user list",
+    "user list x",
+    "user get u",
+    "user get none",
+    "role add r",
+    "role add r",
+    "role add",
+    "role get none",
+    "role grant r --path '/r/*' --rw",
+    "role grant r --path /w --write",
+    "role grant --read --path /o r",
+    "role grant r --path /o --read",
+    "role grant r --path o --read",
+    "role grant r --read",
+    "role grant r --path /o",
+    "role grant r --path /o --read --write",
+    "role get r",
+    "role revoke r --path /o --readwrite",
+    "role revoke r --path /o --read",
+    "role revoke none --path /o --read",
+    "role add s",
+    "role list",
+    "user grant u --roles r --roles s",
+    "user get u",
+    "user grant u --roles r",
+    "user grant u",
+    "user revoke --roles s u",
+    ("user passwd u", b" new" + PASSWORD.encode() + b" \n"),
+    "auth enable x",
+    "auth enable",
+    "user list",
+    f"{ROOT} user list",
+    f"{ROOT} role revoke guest --path '/*' --rw",
+    "set /r/k v",
+    "-u u:wrong set /r/k v",
+    f"-u u:new{PASSWORD} set /other v",
+    ("-u u set /r/k", b"new" + PASSWORD.encode() + b"\nthe value"),
+    f"{ROOT} get /r/k",
+    f"{ROOT} user remove root",
+    "auth disable",
+    f"{ROOT} auth disable",
+    "user remove u",
+    "user remove u",
+    "role remove r",
+    "role remove r",
+    ("user passwd none", b"x\n"),
 ]
 
 
@@ -122,8 +249,14 @@ def test_membership_changes_and_a_failed_member(work):
     for tool in TOOLS:
         steps = [v2(tool, cluster[0].url, f"member add new http://127.0.0.1:{free_port()}")]
         member = re.search(r"with ID (\w+)", steps[0].stdout.decode())[1]
-        lines = [f"member add twice {cluster[0].peer_url}", f"member update {member} http://127.0.0.1:{free_port()}", "member list",
-                 "cluster-health", f"member remove {member}", "cluster-health"]
+        lines = [
+            f"member add twice {cluster[0].peer_url}",
+            f"member update {member} http://127.0.0.1:{free_port()}",
+            "member list",
+            "cluster-health",
+            f"member remove {member}",
+            "cluster-health",
+        ]
         steps += [v2(tool, cluster[0].url, "--no-sync " + line) for line in lines]
         assert [step.returncode for step in steps] == [0, 1, 0, 0, 5, 0, 0], steps
         # Members are listed by their IDs, and the new one's is random.
@@ -141,12 +274,15 @@ def test_membership_changes_and_a_failed_member(work):
 def test_watches(member):
     show = "echo $ETCD_WATCH_ACTION $ETCD_WATCH_MODIFIED_INDEX $ETCD_WATCH_KEY $ETCD_WATCH_VALUE$ETCDCTL_API"
     index = json.loads(v2(CTL, member.url, "-o json set /before v").stdout)["node"]["modifiedIndex"]
-    watches = [["watch", "-f", "-r", "--after-index", str(index), "/w"],
-               ["exec-watch", "-r", "--after-index", str(index), "/w", "--", "sh", "-c", show],
-               ["exec-watch", "-r", "--after-index", str(index), "--", "sh", "-c", show, "/w"]]
+    watches = [
+        ["watch", "-f", "-r", "--after-index", str(index), "/w"],
+        ["exec-watch", "-r", "--after-index", str(index), "/w", "--", "sh", "-c", show],
+        ["exec-watch", "-r", "--after-index", str(index), "--", "sh", "-c", show, "/w"],
+    ]
     with contextlib.ExitStack() as stack:
-        running = [stack.enter_context(background([tool, "--endpoints", member.url, *TIMEOUTS, *args], V2))
-                   for args in watches for tool in TOOLS]
+        running = [
+            stack.enter_context(background([tool, "--endpoints", member.url, *TIMEOUTS, *args], V2)) for args in watches for tool in TOOLS
+        ]
         for line in ("set /w/a 1", "mkdir /w/d", "set /other 2", "rm /w/a"):
             assert v2(CTL, member.url, line).returncode == 0
         shown = [sorted(p.stdout.readline() for _ in range(4 if "watch" in p.args else 2)) for p in running]
@@ -270,10 +406,14 @@ def test_proxies():
     with mock(200, node) as (url, direct), mock(200, node) as (proxy, proxied):
         remote = url.replace("127.0.0.1", "0.0.0.0")  # This reaches the same mock, but is not exempt from proxies as loopback is.
         for endpoint, variables, by_proxy in (
-                (remote, {"ALL_PROXY": proxy}, False), (remote, {"all_proxy": proxy}, False), (remote, {"HTTPS_PROXY": proxy}, False),
-                (remote, {"HTTP_PROXY": proxy}, True), (remote, {"HTTP_PROXY": "", "http_proxy": proxy}, True),
-                (url, {"HTTP_PROXY": proxy}, False),
-                (remote, {"HTTP_PROXY": proxy, "NO_PROXY": "0.0.0.0", "no_proxy": "other.invalid"}, False)):
+            (remote, {"ALL_PROXY": proxy}, False),
+            (remote, {"all_proxy": proxy}, False),
+            (remote, {"HTTPS_PROXY": proxy}, False),
+            (remote, {"HTTP_PROXY": proxy}, True),
+            (remote, {"HTTP_PROXY": "", "http_proxy": proxy}, True),
+            (url, {"HTTP_PROXY": proxy}, False),
+            (remote, {"HTTP_PROXY": proxy, "NO_PROXY": "0.0.0.0", "no_proxy": "other.invalid"}, False),
+        ):
             direct.clear()
             proxied.clear()
             both_exit_with(0, *TIMEOUTS, "--endpoints", endpoint, "--no-sync", "get", "k", env={**V2, **variables})
@@ -382,8 +522,15 @@ def dump_of(values):
 
 
 def test_import(work, member):
-    for line in ("set /a 'ü\r\n'", "set /_hidden x", "mkdir /empty", "mkdir /d --ttl 600", "set /d/e/k 1", "set /d/long 2 --ttl 9000",
-                 "set /d/short 3 --ttl 300"):
+    for line in (
+        "set /a 'ü\r\n'",
+        "set /_hidden x",
+        "mkdir /empty",
+        "mkdir /d --ttl 600",
+        "set /d/e/k 1",
+        "set /d/long 2 --ttl 9000",
+        "set /d/short 3 --ttl 300",
+    ):
         assert v2(CTL, member.url, line).returncode == 0
     raw = member.request("GET", "/v2/keys/?recursive=true").check().body
     file = work / "dump.json"
@@ -413,8 +560,15 @@ def test_import(work, member):
 
     assert summary(member, "import", "v2", "-", stdin=v2(TOOLS[0], member.url, "-o json get /_hidden").stdout)["put"] == 1
     at = revision(member)
-    for code, args, stdin in ((3, [], raw[:-20]), (3, [], b""), (6, [work], b""), (6, [f"{work}/none"], b""), (128, [file, file], b""),
-                               (128, [file, "--overwrite", "--skip-existing"], b""), (4, [file, "-w", "table"], b"")):
+    for code, args, stdin in (
+        (3, [], raw[:-20]),
+        (3, [], b""),
+        (6, [work], b""),
+        (6, [f"{work}/none"], b""),
+        (128, [file, file], b""),
+        (128, [file, "--overwrite", "--skip-existing"], b""),
+        (4, [file, "-w", "table"], b""),
+    ):
         assert v3(member, "import", "v2", *args, stdin=stdin).returncode == code and revision(member) == at, args
 
 
@@ -452,20 +606,29 @@ def test_rollback_and_undo(work, program):
 
     post(member, "kv/compaction", revision=at)
     at, oldest = revision(member), at
-    for code, text, line in ((1, f"oldest available revision is {oldest}.", f"--prefix / --to-rev {to}"),
-                             (1, "future", f"--prefix / --to-rev {at + 1}"),
-                             (128, "--all-keys", f"--prefix '' --to-rev {oldest}"), (128, "--all-keys", f"--to-rev {oldest}"),
-                             (128, "mutually exclusive", f"--all-keys --prefix / --to-rev {oldest}"), (128, "--to-rev", "--prefix /"),
-                             (128, "--to-rev", "--prefix / --to-rev -1"), (1, "0 arg", f"/p --all-keys --to-rev {oldest}"),
-                             (0, "No key has this prefix", f"--prefix /typo --to-rev {oldest}")):
+    for code, text, line in (
+        (1, f"oldest available revision is {oldest}.", f"--prefix / --to-rev {to}"),
+        (1, "future", f"--prefix / --to-rev {at + 1}"),
+        (128, "--all-keys", f"--prefix '' --to-rev {oldest}"),
+        (128, "--all-keys", f"--to-rev {oldest}"),
+        (128, "mutually exclusive", f"--all-keys --prefix / --to-rev {oldest}"),
+        (128, "--to-rev", "--prefix /"),
+        (128, "--to-rev", "--prefix / --to-rev -1"),
+        (1, "0 arg", f"/p --all-keys --to-rev {oldest}"),
+        (0, "No key has this prefix", f"--prefix /typo --to-rev {oldest}"),
+    ):
         done = v3(member, "rollback", *shlex.split(line))
         assert done.returncode == code and text.encode() in done.stdout + done.stderr and revision(member) == at, done
 
 
-@pytest.mark.parametrize(("flags", "values"), [
-    ([], {f"/n/{i:05}": str(i) for i in range(5100)} | {f"/large/{i}": str(i) * 900_000 for i in range(3)}),
-    (["--max-txn-ops=5", "--max-request-bytes=8000"], {f"/n/{i}": "x" * 3000 * (i % 3) for i in range(40)}),
-], ids=["default_limits", "low_limits"])
+@pytest.mark.parametrize(
+    ("flags", "values"),
+    [
+        ([], {f"/n/{i:05}": str(i) for i in range(5100)} | {f"/large/{i}": str(i) * 900_000 for i in range(3)}),
+        (["--max-txn-ops=5", "--max-request-bytes=8000"], {f"/n/{i}": "x" * 3000 * (i % 3) for i in range(40)}),
+    ],
+    ids=["default_limits", "low_limits"],
+)
 def test_more_data_than_fits_in_a_transaction(work, flags, values):
     member = Member(work).start(*flags)
     assert summary(member, "import", "v2", stdin=dump_of(values))["put"] == len(values)
@@ -524,10 +687,17 @@ def test_rollback_revives_a_key_whose_lease_is_revoked_concurrently(member):
 def test_undo_line_has_the_connection_and_no_secret(member):
     with_login = member.url.replace("://", f"://u:{PASSWORD}@")
     for variables, args, wanted in (
-            ({}, ["--endpoints", with_login, "--user", f"a b:{PASSWORD}", "--insecure-discovery=false"],
-             f"fairleadctl rollback --endpoints={member.url} --insecure-discovery=false --user='a b'"),
-            ({"ETCDCTL_ENDPOINTS": member.url}, ["--user", "a:b", "--password", PASSWORD],
-             f"ETCDCTL_ENDPOINTS={member.url} fairleadctl rollback --user=a:b")):
+        (
+            {},
+            ["--endpoints", with_login, "--user", f"a b:{PASSWORD}", "--insecure-discovery=false"],
+            f"fairleadctl rollback --endpoints={member.url} --insecure-discovery=false --user='a b'",
+        ),
+        (
+            {"ETCDCTL_ENDPOINTS": member.url},
+            ["--user", "a:b", "--password", PASSWORD],
+            f"ETCDCTL_ENDPOINTS={member.url} fairleadctl rollback --user=a:b",
+        ),
+    ):
         at = put(member, "/k", "v")
         done = call(CTL, *args, "--command-timeout=60s", "rollback", "--all-keys", "--to-rev", "1", env=variables)
         assert done.stdout.decode().startswith(f"To undo: {wanted} --all-keys --to-rev {at}\n"), done

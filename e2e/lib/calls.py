@@ -68,8 +68,16 @@ class Response:
         return self
 
 
-def request(method: str, url: str, body: Json | str | bytes | None = None, *, form: Json | None = None,
-            headers: Mapping[str, str] | None = None, context: ssl.SSLContext | None = None, timeout: float = 30) -> Response:
+def request(
+    method: str,
+    url: str,
+    body: Json | str | bytes | None = None,
+    *,
+    form: Json | None = None,
+    headers: Mapping[str, str] | None = None,
+    context: ssl.SSLContext | None = None,
+    timeout: float = 30,
+) -> Response:
     """Sends one request and returns the response, whatever its status. Uses no proxy and follows no redirect."""
     headers = dict(headers or {})
     if form is not None:
@@ -79,16 +87,20 @@ def request(method: str, url: str, body: Json | str | bytes | None = None, *, fo
         body = json.dumps(body)
         headers.setdefault("Content-Type", "application/json")
     scheme, address, *_ = urllib.parse.urlsplit(url)
-    connection = (http.client.HTTPSConnection(address, timeout=timeout, context=context) if scheme == "https"
-                  else http.client.HTTPConnection(address, timeout=timeout))
+    connection = (
+        http.client.HTTPSConnection(address, timeout=timeout, context=context)
+        if scheme == "https"
+        else http.client.HTTPConnection(address, timeout=timeout)
+    )
     with contextlib.closing(connection):
         connection.request(method, url.removeprefix(f"{scheme}://{address}"), body.encode() if isinstance(body, str) else body, headers)
         response = connection.getresponse()
         return Response(response.status, response.read(), response.headers)
 
 
-def call(url: str, method: str, body: Json | None = None, token: str = "", timeout: float = 30,
-         context: ssl.SSLContext | None = None) -> Json:
+def call(
+    url: str, method: str, body: Json | None = None, token: str = "", timeout: float = 30, context: ssl.SSLContext | None = None
+) -> Json:
     """Calls the JSON gateway, as in call(url, "kv/range", {...}). Raises CallError with the server's message."""
     headers = {"Authorization": token} if token else {}
     response = request("POST", f"{url}/v3/{method}", body or {}, headers=headers, context=context, timeout=timeout)

@@ -20,8 +20,16 @@ class LocalMode:
     def __init__(self, bin_dir: pathlib.Path, work: pathlib.Path, *flags: str) -> None:
         self.bin_dir, self.directory, self.log = bin_dir, work / "node", work / "output"
         self.kubeconfig = self.directory / "kubeconfig"
-        self._child = Process(self.log, bin_dir / "fairlead-operator", "local", "--port=0", f"--dir={self.directory}", *flags,
-                              user=work.stat().st_uid, cwd=work).spawn()
+        self._child = Process(
+            self.log,
+            bin_dir / "fairlead-operator",
+            "local",
+            "--port=0",
+            f"--dir={self.directory}",
+            *flags,
+            user=work.stat().st_uid,
+            cwd=work,
+        ).spawn()
         self.process = self._child.popen
 
     def __enter__(self) -> "LocalMode":
@@ -45,8 +53,13 @@ class LocalMode:
     def fairleadctl(self, cluster: str, *words: str) -> str:
         """Runs fairleadctl with the generated environment file. `cluster` is NAME.NAMESPACE."""
         variables = self.directory / "clients" / f"{cluster}.env"
-        run = subprocess.run(["sh", "-c", '. "$0" && exec "$@"', variables, self.bin_dir / "fairleadctl", *words],
-                             capture_output=True, text=True, timeout=TIMEOUT, env={"PATH": os.defpath})
+        run = subprocess.run(
+            ["sh", "-c", '. "$0" && exec "$@"', variables, self.bin_dir / "fairleadctl", *words],
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            env={"PATH": os.defpath},
+        )
         if run.returncode != 0:
             raise CallError(run.returncode, run.stderr)
         return run.stdout

@@ -19,10 +19,23 @@ class Member(Process):
     flag of the same name, and `omit` lists default flags to leave out.
     """
 
-    def __init__(self, work: Path, name: str = "default", *, program: Path | str = programs.FAIRLEAD, flags: Sequence[object] = (),
-                 prefix: Sequence[object] = (), subcommand: Sequence[str] = (), omit: Sequence[str] = (), host: str = "127.0.0.1",
-                 port: int = 0, peer_port: int = 0, tls: Certificate | None = None, peer_tls: Certificate | None = None,
-                 **options: Any) -> None:
+    def __init__(
+        self,
+        work: Path,
+        name: str = "default",
+        *,
+        program: Path | str = programs.FAIRLEAD,
+        flags: Sequence[object] = (),
+        prefix: Sequence[object] = (),
+        subcommand: Sequence[str] = (),
+        omit: Sequence[str] = (),
+        host: str = "127.0.0.1",
+        port: int = 0,
+        peer_port: int = 0,
+        tls: Certificate | None = None,
+        peer_tls: Certificate | None = None,
+        **options: Any,
+    ) -> None:
         super().__init__(work / f"{name}.log", **options)
         self.program, self.flags, self.prefix, self.subcommand, self.omit = program, list(flags), prefix, subcommand, omit
         self.data = work / f"{name}.data"
@@ -35,13 +48,25 @@ class Member(Process):
         self.initial_cluster = f"{name}={self.peer_url}"
 
     def command_line(self) -> list[object]:
-        defaults = {"--name": self.name, "--data-dir": self.data, "--listen-client-urls": self.url, "--advertise-client-urls": self.url,
-                    "--listen-peer-urls": self.peer_url, "--initial-advertise-peer-urls": self.peer_url,
-                    "--initial-cluster": self.initial_cluster}
+        defaults = {
+            "--name": self.name,
+            "--data-dir": self.data,
+            "--listen-client-urls": self.url,
+            "--advertise-client-urls": self.url,
+            "--listen-peer-urls": self.peer_url,
+            "--initial-advertise-peer-urls": self.peer_url,
+            "--initial-cluster": self.initial_cluster,
+        }
         omitted = {*self.omit, *(str(flag).partition("=")[0] for flag in self.flags)}
-        return [*self.prefix, self.program, *self.subcommand,
-                *(word for flag, value in defaults.items() if flag not in omitted for word in (flag, value)),
-                *(self.tls.server_flags() if self.tls else ()), *(self.peer_tls.peer_flags() if self.peer_tls else ()), *self.flags]
+        return [
+            *self.prefix,
+            self.program,
+            *self.subcommand,
+            *(word for flag, value in defaults.items() if flag not in omitted for word in (flag, value)),
+            *(self.tls.server_flags() if self.tls else ()),
+            *(self.peer_tls.peer_flags() if self.peer_tls else ()),
+            *self.flags,
+        ]
 
     def start(self, *flags: object, env: Variables | None = None) -> Self:
         """Starts the member and waits until it is healthy. `flags` and `env` apply to this start only."""

@@ -18,8 +18,9 @@ def isolate() -> None:
         return
     privileged = subprocess.run(["unshare", "--net", "true"], stderr=subprocess.DEVNULL).returncode == 0
     inner = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", *sys.argv]
-    os.execvpe("unshare", ["unshare", *([] if privileged else ["--map-root-user"]), "--net", *inner],
-               {**os.environ, "FAIRLEAD_ISOLATED": "1"})
+    os.execvpe(
+        "unshare", ["unshare", *([] if privileged else ["--map-root-user"]), "--net", *inner], {**os.environ, "FAIRLEAD_ISOLATED": "1"}
+    )
 
 
 @contextlib.contextmanager

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Issues test certificates with openssl, as DIRECTORY/NAME.crt and NAME.key. Shell scripts run this file:
 
-  pki.py DIRECTORY ca NAME [cn=CN] [days=N] [key=rsa]
-  pki.py DIRECTORY issue NAME [ca=NAME] [cn=CN] [organization=O] [names=SANS] [usage=EKUS] [days=N] [start=TIME end=TIME] [key=rsa]
-  pki.py DIRECTORY revoke NAME [ca=NAME]
-  pki.py DIRECTORY crl FILE [ca=NAME]
+pki.py DIRECTORY ca NAME [cn=CN] [days=N] [key=rsa]
+pki.py DIRECTORY issue NAME [ca=NAME] [cn=CN] [organization=O] [names=SANS] [usage=EKUS] [days=N] [start=TIME end=TIME] [key=rsa]
+pki.py DIRECTORY revoke NAME [ca=NAME]
+pki.py DIRECTORY crl FILE [ca=NAME]
 """
 
 import dataclasses
@@ -70,12 +70,25 @@ class Pki:
         database.mkdir(exist_ok=True)
         for file, content in ("index", ""), ("crlnumber", "01\n"), ("config", CA_CONFIG.format(name)):
             (database / file).write_text(content)
-        self._openssl("req", "-x509", *NEW_KEY[key], "-subj", f"/CN={cn or name}", "-days", days, "-keyout", f"{name}.key",
-                      "-out", f"{name}.crt")
+        self._openssl(
+            "req", "-x509", *NEW_KEY[key], "-subj", f"/CN={cn or name}", "-days", days, "-keyout", f"{name}.key", "-out", f"{name}.crt"
+        )
         return self._paths(name, name)
 
-    def issue(self, name: str, *, ca: str = "ca", cn: str | None = None, organization: str = "", names: str = "IP:127.0.0.1,DNS:localhost",
-              usage: str = "serverAuth,clientAuth", days: int = 2, start: str = "", end: str = "", key: str = "ec") -> Certificate:
+    def issue(
+        self,
+        name: str,
+        *,
+        ca: str = "ca",
+        cn: str | None = None,
+        organization: str = "",
+        names: str = "IP:127.0.0.1,DNS:localhost",
+        usage: str = "serverAuth,clientAuth",
+        days: int = 2,
+        start: str = "",
+        end: str = "",
+        key: str = "ec",
+    ) -> Certificate:
         """Creates the CA if necessary. `cn` defaults to `name`, empty values are omitted, and times look like 20260101000000Z."""
         if not (self.directory / f"{ca}.crt").exists():
             self.ca(ca)

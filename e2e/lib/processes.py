@@ -33,8 +33,9 @@ class CommandError(CallError):
     """A command exited with an unexpected code."""
 
 
-def run(*command: object, code: int | None = 0, env: Variables | None = None, text: bool = True, timeout: float = TIMEOUT,
-        **options: Any) -> subprocess.CompletedProcess[Any]:
+def run(
+    *command: object, code: int | None = 0, env: Variables | None = None, text: bool = True, timeout: float = TIMEOUT, **options: Any
+) -> subprocess.CompletedProcess[Any]:
     """Runs a command and captures its output. Raises CommandError unless it exits with `code`; None accepts any code."""
     if options.get("input") is None:
         options.setdefault("stdin", subprocess.DEVNULL)
@@ -96,8 +97,12 @@ class Process:
         with self.log_path.open("ab") as log:
             self._log_offset = log.tell()
             options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **self.options}
-            self._popen = subprocess.Popen(_arguments([*self.command_line(), *args]), env=environment({**self.env, **(env or {})}),
-                                           start_new_session=self.group, **options)
+            self._popen = subprocess.Popen(
+                _arguments([*self.command_line(), *args]),
+                env=environment({**self.env, **(env or {})}),
+                start_new_session=self.group,
+                **options,
+            )
         return self
 
     @property
@@ -114,7 +119,7 @@ class Process:
 
     def log(self) -> str:
         """Returns the output since the most recent start."""
-        return self.log_path.read_bytes()[self._log_offset:].decode(errors="replace")
+        return self.log_path.read_bytes()[self._log_offset :].decode(errors="replace")
 
     def lines(self, pattern: str = "") -> list[str]:
         """Returns the complete log lines that match a regular expression."""
@@ -125,6 +130,7 @@ class Process:
 
     def wait_until(self, what: str, condition: Callable[[], Any], seconds: float = TIMEOUT) -> Any:
         """Like wait_for(), but fails immediately if the process exits first."""
+
         def poll() -> Any:
             was_running, value = self.running(), None
             try:
@@ -132,11 +138,12 @@ class Process:
             finally:
                 assert value or was_running, f"{self.name} exited with {self.popen.returncode}; expected {what}:\n{self.log()[-3000:]}"
             return value
+
         return wait_for(what, poll, seconds)
 
     def wait_for_log(self, pattern: str, count: int = 1, seconds: float = TIMEOUT) -> str:
         """Waits for the `count`th line that matches a regular expression, and returns it."""
-        return str(self.wait_until(f"{pattern!r} in the log of {self.name}", lambda: self.lines(pattern)[count - 1:], seconds)[0])
+        return str(self.wait_until(f"{pattern!r} in the log of {self.name}", lambda: self.lines(pattern)[count - 1 :], seconds)[0])
 
     def send_signal(self, number: int) -> None:
         if not self.group:

@@ -107,6 +107,7 @@ _owners: dict[Process, object] = {}
 
 def _own_new_processes(owner: Any) -> Iterator[None]:
     """Kills the processes that are created during a hook when `owner`, a test or a fixture, is torn down."""
+
     def kill() -> None:
         for process in reversed([process for process in _owners if _owners[process] is owner]):
             del _owners[process]

@@ -1,4 +1,5 @@
 """Tests `fairlead-operator local` and `./dev demo --local` as an unprivileged user, without kubectl."""
+
 import functools
 import json
 import os
@@ -123,11 +124,20 @@ def test_members_find_each_other_by_names(local):
 
 def run_job(local: LocalMode, name: str, *words: str, read_only: bool = False, **spec: object) -> Json:
     """Runs `fairleadctl snapshot` as a Job and returns the terminated state of its container."""
+
     def from_secret(key: str, optional: bool) -> Json:
         return {"name": key, "valueFrom": {"secretKeyRef": {"name": "job", "key": key, "optional": optional}}}
+
     mounts = [{"name": "backup", "mountPath": "/backup", "readOnly": read_only}, {"name": "key", "mountPath": "/etc/fairlead/key"}]
-    main = container("fairleadctl", "snapshot", *words, "--encryption-key-file=/etc/fairlead/key/key", "--result-file=/dev/termination-log",
-                     volumeMounts=mounts, env=[from_secret("ETCDCTL_ENDPOINTS", False), from_secret("AWS_SESSION_TOKEN", True)])
+    main = container(
+        "fairleadctl",
+        "snapshot",
+        *words,
+        "--encryption-key-file=/etc/fairlead/key/key",
+        "--result-file=/dev/termination-log",
+        volumeMounts=mounts,
+        env=[from_secret("ETCDCTL_ENDPOINTS", False), from_secret("AWS_SESSION_TOKEN", True)],
+    )
     volumes = [{"name": "backup", "persistentVolumeClaim": {"claimName": "backup"}}, {"name": "key", "secret": {"secretName": "job"}}]
     template = {"spec": {"restartPolicy": "Never", "containers": [main], "volumes": volumes, **spec}}
     local.text("POST", JOBS, named("Job", name, "batch/v1", spec={"backoffLimit": 0, "template": template}))
@@ -192,20 +202,37 @@ def test_startup_errors_name_the_cause(local, tree):
     work = home(tree)
     (work / "typo.yaml").write_text(json.dumps(cluster("demo", replica=3)))
     (work / "large.yaml").write_text(json.dumps(cluster("demo", replicas=99)))
-    for words, why in (("local -f typo.yaml", 'unknown field "spec.replica"'), ("local -f large.yaml", "spec.replicas"),
-                       ("local -f absent.yaml", "absent.yaml"), ("local --dir .", "must name a new directory"),
-                       ("local --bin-dir .", "not found; set --bin-dir"), ("--workers 2 local", "excludes"),
-                       (f"local --port {local.url.rpartition(':')[2]}", "choose another --port")):
-        run = subprocess.run([tree / "build/bin/fairlead-operator", *words.split()], capture_output=True, text=True, cwd=work,
-                             env={"TMPDIR": str(work)}, timeout=TIMEOUT)
+    for words, why in (
+        ("local -f typo.yaml", 'unknown field "spec.replica"'),
+        ("local -f large.yaml", "spec.replicas"),
+        ("local -f absent.yaml", "absent.yaml"),
+        ("local --dir .", "must name a new directory"),
+        ("local --bin-dir .", "not found; set --bin-dir"),
+        ("--workers 2 local", "excludes"),
+        (f"local --port {local.url.rpartition(':')[2]}", "choose another --port"),
+    ):
+        run = subprocess.run(
+            [tree / "build/bin/fairlead-operator", *words.split()],
+            capture_output=True,
+            text=True,
+            cwd=work,
+            env={"TMPDIR": str(work)},
+            timeout=TIMEOUT,
+        )
         assert run.returncode != 0 and why in run.stderr, (words, run.stderr)
     assert sorted(path.name for path in work.iterdir()) == ["large.yaml", "typo.yaml"]
 
 
 def test_the_demo(tree):
     work = home(tree)
-    dev = functools.partial(subprocess.run, capture_output=True, text=True, user=USER, cwd=tree,
-                            env={"HOME": str(work), "PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}"})
+    dev = functools.partial(
+        subprocess.run,
+        capture_output=True,
+        text=True,
+        user=USER,
+        cwd=tree,
+        env={"HOME": str(work), "PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}"},
+    )
     try:
         run = dev(["./dev", "demo", "--local"])
         assert run.returncode == 0 and run.stdout.count("greeting is hello") == 3, run.stdout + run.stderr

@@ -89,7 +89,7 @@ def start_cluster(work, record_property):
     cluster = Cluster(work, member_class=LimitedMember, flags=FLAGS)
 
     def start(*sizes):
-        del cluster.members[len(sizes):]
+        del cluster.members[len(sizes) :]
         for member, size in zip(cluster, sizes, strict=True):
             member.initial_cluster = cluster.initial_cluster
             member.cgroup = stack.enter_context(contextlib.closing(ControlGroup(size)))
@@ -156,8 +156,7 @@ def test_the_smallest_voter_limits_long_keys(start_cluster, size):
 
 def test_long_keys_on_a_lease(member, size):
     assert member.send("Lease/LeaseGrant", field(1, 36000) + field(2, 7)) == ""
-    batches = (b"".join(field(2, field(2, field(1, f"k{n}/{i}".ljust(1000)) + field(3, 7))) for i in range(500))
-               for n in itertools.count())
+    batches = (b"".join(field(2, field(2, field(1, f"k{n}/{i}".ljust(1000)) + field(3, 7))) for i in range(500)) for n in itertools.count())
     assert member.send_all("KV/Txn", batches) == NO_SPACE
     assert "does not fit" in member.send("Lease/LeaseTimeToLive", field(1, 7) + field(2, 1))
     member.kill()
@@ -209,6 +208,7 @@ def test_roles(member):
 
 def test_v2_tree(member):
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", member.port)) as client:
+
         def request(method, path):
             client.request(method, "/v2/keys/top" + path)
             reply = client.getresponse()

@@ -141,15 +141,22 @@ def test_refusals_leave_the_member_untouched():
 def test_migration_from_etcd(work):
     """An etcd cluster is migrated through a snapshot on a volume. Then a new cluster starts from a retained volume."""
     with namespace("migration") as here:
-        here.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "store"},
-                     "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        here.create(
+            {
+                "apiVersion": "v1",
+                "kind": "PersistentVolumeClaim",
+                "metadata": {"name": "store"},
+                "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+            }
+        )
         here("wait", "pvc/store", "--for=jsonpath={.status.phase}=Bound", "--timeout=300s")
         file = nodes.folder_of(here, "store") / "etcd.db"
         original = _snapshot_of_etcd(work, str(file))
         file.chmod(0o644)
         source = {"store": {"volume": {"claimName": "store"}}, "path": file.name}
-        cluster = KubeCluster(here, 3, storage={"reclaim": "Retain"},
-                          bootstrap={"mode": "Restore", "restore": {"source": source, "bumpRevision": 0}})
+        cluster = KubeCluster(
+            here, 3, storage={"reclaim": "Retain"}, bootstrap={"mode": "Restore", "restore": {"source": source, "bumpRevision": 0}}
+        )
         assert _contents(cluster.endpoint()) == original
         assert not call(cluster.endpoint(), "maintenance/alarm", {"action": "GET"}).get("alarms")
         assert here.all("flr")[0]["status"]["snapshot"]["hash"] == original["hash"]
@@ -184,9 +191,15 @@ def _snapshot_of_etcd(work: pathlib.Path, file: str) -> Json:
 def test_plugin_backs_up_restores_and_reports(work):
     """`kubectl fairlead` on a cluster with TLS and passwords."""
     with bucket() as s3, namespace("plugin") as here:
+
         def run(*words: str) -> str:
-            done = subprocess.run(["kubectl", "fairlead", *words, "-n", here.name], capture_output=True, text=True, check=False,
-                                  env=os.environ | {"PATH": f"{ROOT}/build/bin:{os.environ['PATH']}"})
+            done = subprocess.run(
+                ["kubectl", "fairlead", *words, "-n", here.name],
+                capture_output=True,
+                text=True,
+                check=False,
+                env=os.environ | {"PATH": f"{ROOT}/build/bin:{os.environ['PATH']}"},
+            )
             assert done.returncode == 0, done.stdout + done.stderr
             return done.stdout
 
@@ -195,9 +208,20 @@ def test_plugin_backs_up_restores_and_reports(work):
 
         password = secrets.token_hex(8)
         secret(here, "root", {"password": password})
-        here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": "c"},
-                     "spec": {"replicas": 1, "tls": {}, "auth": {"rootSecretName": "root"}, "backup": {"store": s3.store(here)},
-                              "storage": {"storageClassName": "local"}}})
+        here.create(
+            {
+                "apiVersion": "fairlead.io/v1alpha1",
+                "kind": "FairleadCluster",
+                "metadata": {"name": "c"},
+                "spec": {
+                    "replicas": 1,
+                    "tls": {},
+                    "auth": {"rootSecretName": "root"},
+                    "backup": {"store": s3.store(here)},
+                    "storage": {"storageClassName": "local"},
+                },
+            }
+        )
         cluster = KubeCluster.existing(here, "c")
         cluster.wait_until("passwords", lambda: "Status: true" in ctl("auth", "status"))
         ctl("put", "a", "saved")

@@ -44,7 +44,14 @@ def bucket() -> Iterator[Bucket]:
     with tempfile.TemporaryDirectory() as root:
         folder = pathlib.Path(root, "backups")
         folder.mkdir()
-        with Process(pathlib.Path(root, "versitygw.log"), programs.go_program("versitygw", "versitygw"), "--port", f"{host}:{port}",
-                     "posix", root, env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key}).spawn() as server:
+        with Process(
+            pathlib.Path(root, "versitygw.log"),
+            programs.go_program("versitygw", "versitygw"),
+            "--port",
+            f"{host}:{port}",
+            "posix",
+            root,
+            env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key},
+        ).spawn() as server:
             server.wait_until("the S3 server", lambda: is_listening(port, str(host)))
             yield Bucket(f"http://{host}:{port}", folder, {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key})

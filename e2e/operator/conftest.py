@@ -2,6 +2,7 @@
 
 The scenario NAME is the function test_NAME_... in this directory.
 """
+
 import os
 import sys
 import tempfile
@@ -17,13 +18,78 @@ from local_node import LocalNode
 from scenario import install
 
 # `release` comes first because it reinstalls the operator, and `roles` checks only the requests of the last installation.
-SCENARIOS = ("release", "pod", "process", "scale", "rolling", "storage", "placement", "bootstrap", "discovery", "takeover", "tls", "issuer",
-             "emptied", "volume", "gibibyte", "quorum", "recovery", "node", "lostnode", "budget", "operations", "kinds", "orphan",
-             "restricted", "many", "operator", "worstday", "totalloss", "refusals", "migration", "plugin", "bigrestore", "podsettings",
-             "subject", "adoption", "recreated", "protection", "helm", "badrollout", "typos", "causes", "longnames", "deletednode",
-             "hostile", "standby", "continuous", "console", "roles")
-LOCAL = ("kubectl", "pod", "process", "scale", "rolling", "tls", "emptied", "volume", "gibibyte", "quorum", "recovery", "budget",
-         "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration", "discovery")
+SCENARIOS = (
+    "release",
+    "pod",
+    "process",
+    "scale",
+    "rolling",
+    "storage",
+    "placement",
+    "bootstrap",
+    "discovery",
+    "takeover",
+    "tls",
+    "issuer",
+    "emptied",
+    "volume",
+    "gibibyte",
+    "quorum",
+    "recovery",
+    "node",
+    "lostnode",
+    "budget",
+    "operations",
+    "kinds",
+    "orphan",
+    "restricted",
+    "many",
+    "operator",
+    "worstday",
+    "totalloss",
+    "refusals",
+    "migration",
+    "plugin",
+    "bigrestore",
+    "podsettings",
+    "subject",
+    "adoption",
+    "recreated",
+    "protection",
+    "helm",
+    "badrollout",
+    "typos",
+    "causes",
+    "longnames",
+    "deletednode",
+    "hostile",
+    "standby",
+    "continuous",
+    "console",
+    "roles",
+)
+LOCAL = (
+    "kubectl",
+    "pod",
+    "process",
+    "scale",
+    "rolling",
+    "tls",
+    "emptied",
+    "volume",
+    "gibibyte",
+    "quorum",
+    "recovery",
+    "budget",
+    "operations",
+    "orphan",
+    "operator",
+    "worstday",
+    "totalloss",
+    "refusals",
+    "migration",
+    "discovery",
+)
 SHORT = ("kubectl", "kinds", "pod", "volume", "operations")
 
 

@@ -1,4 +1,5 @@
 """`kubectl fairlead ui` on a real Kubernetes."""
+
 from fairlead_cluster import KubeCluster
 from harness import Process, programs, request
 from scenario import namespace

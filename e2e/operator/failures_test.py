@@ -25,8 +25,10 @@ def test_pod_of_the_leader_is_deleted():
         for _ in range(3):
             leader = cluster.leader()
             took = cluster.delete_pod(leader)
-            note(f"{leader}, the leader: Ready {took:.1f} s after its deletion (a bare pod starts in {bare:.1f} s); "
-                 f"writes paused {traffic.gap()}")
+            note(
+                f"{leader}, the leader: Ready {took:.1f} s after its deletion (a bare pod starts in {bare:.1f} s); "
+                f"writes paused {traffic.gap()}"
+            )
             cluster.healthy(3)
         traffic.finish()
 
@@ -56,8 +58,10 @@ def test_process_of_the_leader_is_killed_and_paused():
 
 def _restarted(cluster: KubeCluster, name: str, how: str) -> float:
     """Sends the signal, and returns the seconds until the container has restarted and the cluster is healthy."""
+
     def restarts() -> int:
         return int(cluster.pods()[name]["status"]["containerStatuses"][0]["restartCount"])
+
     before, begin = restarts(), time.monotonic()
     nodes.signal(cluster.pods()[name], how)
     cluster.wait_until("its container to be restarted", lambda: restarts() > before)
@@ -150,8 +154,9 @@ def test_recovery_from_one_volume():
         for name in lost:
             cluster.namespace("delete", "pvc", cluster.claim_of(name), "--wait=false")
             cluster.namespace("delete", "pod", name, "--wait=false")
-        cluster.wait_until("the operator to report that the volumes are lost",
-                           lambda: cluster.condition("Stalled")["reason"] == "VolumeLost")
+        cluster.wait_until(
+            "the operator to report that the volumes are lost", lambda: cluster.condition("Stalled")["reason"] == "VolumeLost"
+        )
         nodes.signal(cluster.pods()[survivor], "SIGKILL")  # without a quorum its next process opens no client port
         begin = time.monotonic()
         run_operation(cluster, {"recoverQuorum": {"from": survivor, "acceptDataLoss": True}})
@@ -216,8 +221,11 @@ def _drain_two(cluster: KubeCluster, traffic: Traffic) -> None:
     first, second = all_nodes()[:2]
     begin = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        list(pool.map(lambda name: kubectl("drain", name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=600s"),
-                      (first, second)))
+        list(
+            pool.map(
+                lambda name: kubectl("drain", name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=600s"), (first, second)
+            )
+        )
     note(f"{first} and {second} drained at once in {time.monotonic() - begin:.0f} s; writes paused {traffic.gap()}")
     cluster.reports("FaultTolerant", "SharedNode")
     left = {name: node_of(pod) for name, pod in cluster.pods().items() if node_of(pod) in (first, second)}

@@ -18,8 +18,14 @@ class KubeCluster:
     def __init__(self, namespace: Namespace, replicas: int, name: str = "c", /, **spec: object) -> None:
         self.namespace, self.name = namespace, name
         storage = {"size": "1Gi", "reclaim": "Delete"}
-        namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": self.name},
-                          "spec": {"replicas": replicas, "storage": storage, **spec}})
+        namespace.create(
+            {
+                "apiVersion": "fairlead.io/v1alpha1",
+                "kind": "FairleadCluster",
+                "metadata": {"name": self.name},
+                "spec": {"replicas": replicas, "storage": storage, **spec},
+            }
+        )
         self.healthy(replicas)
 
     @classmethod
@@ -55,18 +61,30 @@ class KubeCluster:
         """Returns whether the status reports a healthy cluster of this size."""
         body = self.body()
         status, members = body.get("status", {}), body.get("status", {}).get("members", [])
-        return (status.get("observedGeneration") == body["metadata"]["generation"] and status.get("readyReplicas") == replicas
-                and is_true(body, "Ready") and is_true(body, "Available") and is_true(body, "QuorumHealthy")
-                and is_true(body, "FaultTolerant") == (replicas > 2 and not self.too_few_nodes)
-                and not any(is_true(body, bad) for bad in ("Reconciling", "Degraded", "Stalled"))
-                and len(members) == replicas and all(member["ready"] for member in members)
-                and sorted(member["role"] for member in members) == ["Follower"] * (replicas - 1) + ["Leader"])
+        return (
+            status.get("observedGeneration") == body["metadata"]["generation"]
+            and status.get("readyReplicas") == replicas
+            and is_true(body, "Ready")
+            and is_true(body, "Available")
+            and is_true(body, "QuorumHealthy")
+            and is_true(body, "FaultTolerant") == (replicas > 2 and not self.too_few_nodes)
+            and not any(is_true(body, bad) for bad in ("Reconciling", "Degraded", "Stalled"))
+            and len(members) == replicas
+            and all(member["ready"] for member in members)
+            and sorted(member["role"] for member in members) == ["Follower"] * (replicas - 1) + ["Leader"]
+        )
 
     def healthy(self, replicas: int) -> float:
         """Waits until the status, the pods and the member list all show a healthy cluster. Returns the seconds waited."""
         begin = time.monotonic()
-        self.wait_until(f"{replicas} healthy members", lambda: self._settled(replicas) and len(self.voters()) == replicas
-                        and [is_true(pod, "Ready") for pod in self.pods().values()] == [True] * replicas)
+        self.wait_until(
+            f"{replicas} healthy members",
+            lambda: (
+                self._settled(replicas)
+                and len(self.voters()) == replicas
+                and [is_true(pod, "Ready") for pod in self.pods().values()] == [True] * replicas
+            ),
+        )
         return time.monotonic() - begin
 
     def wait_until(self, what: str, condition_holds: Callable[[], object], seconds: float = CLUSTER_TIMEOUT) -> None:
@@ -85,6 +103,7 @@ class KubeCluster:
         def holds() -> bool:
             found.update(self.condition(kind))
             return bool(found["reason"] == reason)
+
         self.wait_until(f"{kind} to have the reason {reason}", holds)
         return str(found["message"])
 
@@ -110,6 +129,7 @@ class KubeCluster:
 
     def leader(self) -> str:
         """Returns the name of the leader's pod."""
+
         def find() -> str | None:
             for name, pod in self.pods().items():
                 with contextlib.suppress(OSError, CallError, KeyError):
@@ -117,10 +137,12 @@ class KubeCluster:
                     if status["leader"] == status["header"]["member_id"]:
                         return name
             return None
+
         return str(wait_for("a leader", find))
 
     def lead(self, pod: str) -> None:
         """Transfers leadership to the member in this pod."""
+
         def leads() -> bool:
             if (leader := self.leader()) == pod:
                 return True
@@ -128,6 +150,7 @@ class KubeCluster:
             target = call(urls[pod], "maintenance/status")["header"]["member_id"]
             call(urls[leader], "maintenance/transfer-leadership", {"targetID": target})
             return False
+
         wait_for(f"{pod} to lead", leads)
 
     # ---- Changes ----

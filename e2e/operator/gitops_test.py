@@ -46,8 +46,14 @@ def test_recreated_cluster_finds_its_backups():
         cluster.put("first")
         here("delete", "flc", cluster.name)
         here.patch("secret", "s3", {"stringData": {"AWS_SECRET_ACCESS_KEY": "wrong"}})
-        here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": cluster.name},
-                     "spec": {"replicas": 1, "backup": backup, "repair": {"totalLoss": "RestoreLatestVerified"}}})
+        here.create(
+            {
+                "apiVersion": "fairlead.io/v1alpha1",
+                "kind": "FairleadCluster",
+                "metadata": {"name": cluster.name},
+                "spec": {"replicas": 1, "backup": backup, "repair": {"totalLoss": "RestoreLatestVerified"}},
+            }
+        )
         assert "AccessDenied" in json.dumps([cluster.reports("Stalled", "RestoreFailed"), here.all("flr")]) and not cluster.pods()
         here.patch("secret", "s3", {"stringData": s3.credentials})
         here.patch("flc", cluster.name, {"spec": {"bootstrap": RESTORE_IF_EXISTS}})
@@ -88,8 +94,12 @@ def test_protection_of_retained_volumes():
         here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": cluster.name}, "spec": spec})
         assert "PersistentVolume pvc-" in cluster.reports("Stalled", "EarlierDataUnusable")
         (script,) = re.findall(r"```sh\nnamespace=.*?\n(.*?)```", (ROOT / "docs/kubernetes/runbooks.md").read_text(), re.DOTALL)
-        subprocess.run(["bash", "-euo", "pipefail", "-c", script], env=os.environ | {"namespace": here.name, "cluster": cluster.name},
-                       check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            ["bash", "-euo", "pipefail", "-c", script],
+            env=os.environ | {"namespace": here.name, "cluster": cluster.name},
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         cluster.healthy(3)
         assert cluster.has("first") and cluster.has("second")
         names = {name_of(volume) for volume in here.all("pv", volumes)}
@@ -121,8 +131,14 @@ def test_helm_upgrade_rollback_and_wait():
     """Helm 3 and 4: an upgrade after kubectl scale, a rollback of a wrong image, and what --wait waits for."""
     for program in ("HELM", "HELM4"):
         with namespace(program.lower()) as here:
-            upgrade = ("upgrade", "--install", "c", str(ROOT / "charts/fairlead"), "--set-string=spec.tls.mode=Off",
-                       '--set-json=backupSchedules.s={"schedule":"@daily","suspend":true,"store":{"volume":{"claimName":"b"}}}')
+            upgrade = (
+                "upgrade",
+                "--install",
+                "c",
+                str(ROOT / "charts/fairlead"),
+                "--set-string=spec.tls.mode=Off",
+                '--set-json=backupSchedules.s={"schedule":"@daily","suspend":true,"store":{"volume":{"claimName":"b"}}}',
+            )
             _helm(program, here, *upgrade, "--wait")
             cluster = KubeCluster.existing(here, "c")
             assert program == "HELM" or cluster.condition("Ready")["status"] == "True"

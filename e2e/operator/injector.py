@@ -11,9 +11,13 @@ from collections.abc import Iterator
 from harness import Json, Pki, b64, wait_for
 from kube import Namespace, kubectl
 
-SIDECAR = {"name": "a-sidecar", "image": "localhost/pause:1", "imagePullPolicy": "Never",
-           "resources": {"limits": {"memory": "32Mi"}, "requests": {"cpu": "1m"}},
-           "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
+SIDECAR = {
+    "name": "a-sidecar",
+    "image": "localhost/pause:1",
+    "imagePullPolicy": "Never",
+    "resources": {"limits": {"memory": "32Mi"}, "requests": {"cpu": "1m"}},
+    "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+}
 
 
 def _admit(request: Json, user: int) -> Json:
@@ -21,8 +25,10 @@ def _admit(request: Json, user: int) -> Json:
     if context.keys() & {"runAsUser", "runAsGroup", "fsGroup"}:
         return {"uid": request["uid"], "allowed": False, "status": {"code": 403, "message": "the platform assigns the user"}}
     assigned = {"runAsUser": user, "runAsGroup": 0, "fsGroup": user, "runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-    patch = [{"op": "add", "path": "/spec/securityContext", "value": context | assigned},
-             {"op": "add", "path": "/spec/containers/0", "value": SIDECAR}]
+    patch = [
+        {"op": "add", "path": "/spec/securityContext", "value": context | assigned},
+        {"op": "add", "path": "/spec/containers/0", "value": SIDECAR},
+    ]
     return {"uid": request["uid"], "allowed": True, "patchType": "JSONPatch", "patch": b64(json.dumps(patch))}
 
 
@@ -45,13 +51,22 @@ def injector(here: Namespace, user: int) -> Iterator[None]:
         certificate = Pki(pathlib.Path(work)).issue("injector")
         server.socket = certificate.context(server=True).wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        webhook = {"name": "injector.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
-                   "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}",
-                                    "caBundle": b64(certificate.ca.read_bytes())},
-                   "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": here.name}},
-                   "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]}
-        here.create({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration",
-                     "metadata": {"name": here.name}, "webhooks": [webhook]})
+        webhook = {
+            "name": "injector.example.com",
+            "admissionReviewVersions": ["v1"],
+            "sideEffects": "None",
+            "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}", "caBundle": b64(certificate.ca.read_bytes())},
+            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": here.name}},
+            "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],
+        }
+        here.create(
+            {
+                "apiVersion": "admissionregistration.k8s.io/v1",
+                "kind": "MutatingWebhookConfiguration",
+                "metadata": {"name": here.name},
+                "webhooks": [webhook],
+            }
+        )
         try:
             pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "probe"}, "spec": {"containers": [SIDECAR | {"name": "probe"}]}}
             wait_for("the webhook", lambda: str(user) in here("create", "--dry-run=server", "-o", "json", "-f", "-", stdin=pod))

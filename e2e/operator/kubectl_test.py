@@ -1,4 +1,5 @@
 """kubectl works with the API server of the local mode."""
+
 import json
 import re
 import secrets

@@ -19,10 +19,17 @@ class LocalNode:
         self.local = local
 
     def replace_real_nodes(self, patch: pytest.MonkeyPatch) -> None:
-        for name, value in {"nodes.signal": send_signal, "nodes.empty": self.empty, "nodes.bare_pod": bare_pod,
-                            "nodes.folder_of": self.folder_of, "nodes.power": lambda *_: None, "tls_clients.etcdctl_in_pod": self.etcdctl,
-                            "scenario.holds_lease": lambda _: True, "scenario.wait_for_operator": lambda: None,
-                            "fairlead_cluster.KubeCluster.too_few_nodes": True}.items():
+        for name, value in {
+            "nodes.signal": send_signal,
+            "nodes.empty": self.empty,
+            "nodes.bare_pod": bare_pod,
+            "nodes.folder_of": self.folder_of,
+            "nodes.power": lambda *_: None,
+            "tls_clients.etcdctl_in_pod": self.etcdctl,
+            "scenario.holds_lease": lambda _: True,
+            "scenario.wait_for_operator": lambda: None,
+            "fairlead_cluster.KubeCluster.too_few_nodes": True,
+        }.items():
             patch.setattr(name, value)
 
     def folder_of(self, namespace: Namespace, claim: str) -> pathlib.Path:
@@ -51,8 +58,14 @@ def send_signal(pod: Json, name: str) -> None:
 
 def bare_pod(namespace: Namespace) -> float:
     begin = time.monotonic()
-    namespace.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"},
-                      "spec": {"containers": [{"name": "fairlead", "image": "localhost/fairlead:dev"}]}})
+    namespace.create(
+        {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "bare"},
+            "spec": {"containers": [{"name": "fairlead", "image": "localhost/fairlead:dev"}]},
+        }
+    )
     namespace("wait", "--for=condition=Ready", "pod/bare", "--timeout=300s")
     took = time.monotonic() - begin
     namespace("delete", "pod", "bare")

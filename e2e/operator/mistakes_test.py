@@ -48,12 +48,18 @@ def test_typos_are_reported():
         cluster = KubeCluster(here, 1, resources={"limits": {"memory": "512Mi"}})
         pods = uids(cluster.pods())
         cases: list[tuple[bool, str, Json]] = [
-            (False, "needs a unit", {"storage": {"size": "10"}}), (False, "thousandths", {"resources": {"limits": {"memory": "512m"}}}),
+            (False, "needs a unit", {"storage": {"size": "10"}}),
+            (False, "thousandths", {"resources": {"limits": {"memory": "512m"}}}),
             (True, "unknown key", {"resources": {"limits": {"memroy": "1Gi"}}}),
-            (True, "unknown key", {"scheduling": {"affinity": {"nodeAfinity": {}}}})]
+            (True, "unknown key", {"scheduling": {"affinity": {"nodeAfinity": {}}}}),
+        ]
         for accepted, message, spec in cases:
-            run = subprocess.run(["kubectl", "-n", here.name, "patch", "flc/c", "--dry-run=server", "--type=merge", "-p",
-                                  json.dumps({"spec": spec})], capture_output=True, text=True, check=False)
+            run = subprocess.run(
+                ["kubectl", "-n", here.name, "patch", "flc/c", "--dry-run=server", "--type=merge", "-p", json.dumps({"spec": spec})],
+                capture_output=True,
+                text=True,
+                check=False,
+            )
             assert (run.returncode == 0) == accepted and message in run.stderr, (spec, run.stderr)
         _change(cluster, resources={"requests": {"memory": "1Gi"}})
         assert "less than or equal" in cluster.reports("Stalled", "ActionRefused")
@@ -85,6 +91,7 @@ def test_causes_of_outages_are_reported():
             with contextlib.suppress(OSError, CallError, http.client.HTTPException):
                 call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=5)
             return bool(cluster.condition("QuorumHealthy")["reason"] == "OOMKilled")
+
         cluster.wait_until("the cause", killed)
         _change(cluster, resources=None, backup={"store": s3.store(here)}, repair={"totalLoss": "RestoreLatestVerified"})
         cluster.healthy(1)

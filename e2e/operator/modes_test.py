@@ -64,18 +64,42 @@ def _http(method: str, url: str, **form: object) -> str:
 
 def _discovery_service(here: Namespace) -> str:
     """Starts a pod with `fairlead discovery` and returns the URL of its Service."""
-    container = {"name": "fairlead", "image": "localhost/fairlead:dev", "imagePullPolicy": "Never",
-                 "args": ["discovery", "--data-dir=/var/lib/fairlead/data", "--listen-client-urls=http://0.0.0.0:2379",
-                          "--advertise-client-urls=http://localhost:2379", "--listen-peer-urls=http://0.0.0.0:2380"],
-                 "readinessProbe": {"httpGet": {"path": "/health", "port": 2379}, "periodSeconds": 1, "timeoutSeconds": 10},
-                 "volumeMounts": [{"name": "data", "mountPath": "/var/lib/fairlead"}],
-                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
+    container = {
+        "name": "fairlead",
+        "image": "localhost/fairlead:dev",
+        "imagePullPolicy": "Never",
+        "args": [
+            "discovery",
+            "--data-dir=/var/lib/fairlead/data",
+            "--listen-client-urls=http://0.0.0.0:2379",
+            "--advertise-client-urls=http://localhost:2379",
+            "--listen-peer-urls=http://0.0.0.0:2380",
+        ],
+        "readinessProbe": {"httpGet": {"path": "/health", "port": 2379}, "periodSeconds": 1, "timeoutSeconds": 10},
+        "volumeMounts": [{"name": "data", "mountPath": "/var/lib/fairlead"}],
+        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+    }
     labels = {"app": "discovery"}
-    here.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "discovery", "labels": labels},
-                 "spec": {"securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
-                          "containers": [container], "volumes": [{"name": "data", "emptyDir": {}}]}})
-    here.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "discovery"},
-                 "spec": {"selector": labels, "ports": [{"port": 2379, "targetPort": 2379}]}})
+    here.create(
+        {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "discovery", "labels": labels},
+            "spec": {
+                "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
+                "containers": [container],
+                "volumes": [{"name": "data", "emptyDir": {}}],
+            },
+        }
+    )
+    here.create(
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "discovery"},
+            "spec": {"selector": labels, "ports": [{"port": 2379, "targetPort": 2379}]},
+        }
+    )
     url = f"http://{here.get('service', 'discovery')['spec']['clusterIP']}:2379"
     wait_for("the discovery service", lambda: _http("GET", f"{url}/health"))
     return url
@@ -90,19 +114,26 @@ def _check_registrations(cluster: KubeCluster, url: str) -> None:
         assert int(member_id) == int.from_bytes(hashlib.sha1((peer + url).encode()).digest()[:8], "big"), name
     for pod in cluster.pods().values():
         assert {f"--discovery={url}", "--discovery-fallback=exit"} <= set(pod["spec"]["containers"][0]["args"])
-    cluster.wait_until("no member to be new", lambda: all(
-        pod["metadata"]["annotations"]["fairlead.io/initial-cluster-state"] == "existing" for pod in cluster.pods().values()))
+    cluster.wait_until(
+        "no member to be new",
+        lambda: all(pod["metadata"]["annotations"]["fairlead.io/initial-cluster-state"] == "existing" for pod in cluster.pods().values()),
+    )
 
 
 def _begin(here: Namespace, bootstrap: Json) -> KubeCluster:
-    here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": "c"},
-                 "spec": {"replicas": 3, "storage": {"size": "1Gi", "reclaim": "Delete"}, "bootstrap": bootstrap}})
+    here.create(
+        {
+            "apiVersion": "fairlead.io/v1alpha1",
+            "kind": "FairleadCluster",
+            "metadata": {"name": "c"},
+            "spec": {"replicas": 3, "storage": {"size": "1Gi", "reclaim": "Delete"}, "bootstrap": bootstrap},
+        }
+    )
     return KubeCluster.existing(here, "c")
 
 
 def _wait_for_reason(cluster: KubeCluster, reason: str, stalled: bool) -> None:
-    cluster.wait_until(reason, lambda: cluster.condition("Ready")["reason"] == reason
-                       and is_true(cluster.body(), "Stalled") == stalled)
+    cluster.wait_until(reason, lambda: cluster.condition("Ready")["reason"] == reason and is_true(cluster.body(), "Stalled") == stalled)
     assert not cluster.pods(), "a member was started"
     note(f"{reason}: {cluster.condition('Ready')['message']}")
 
@@ -115,10 +146,12 @@ def _bad_urls(here: Namespace, service: str, used: str) -> None:
     _wait_for_reason(cluster, "DiscoveryFull", stalled=True)
     with namespace("keys") as third:
         keys = f"{KubeCluster(third, 1).endpoint()}/v2/keys/discovery/token"
-        for url, reason in ((f"{service}/{'0' * 32}", "DiscoverySizeNotFound"),
-                            (used.replace("http:", "https:"), "DiscoveryUnreachable"),
-                            (_http("GET", f"{service}/new?size=5"), "DiscoverySizeDiffers"),
-                            (keys, "DiscoverySizeNotFound")):
+        for url, reason in (
+            (f"{service}/{'0' * 32}", "DiscoverySizeNotFound"),
+            (used.replace("http:", "https:"), "DiscoveryUnreachable"),
+            (_http("GET", f"{service}/new?size=5"), "DiscoverySizeDiffers"),
+            (keys, "DiscoverySizeNotFound"),
+        ):
             here.patch("flc", cluster.name, {"spec": {"bootstrap": _by(url=url)}})
             _wait_for_reason(cluster, reason, stalled=reason != "DiscoveryUnreachable")
         _http("PUT", f"{keys}/_config/size", value=3)

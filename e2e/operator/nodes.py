@@ -61,10 +61,18 @@ def node_of(pod: Json) -> str:
 def bare_pod(namespace: Namespace) -> float:
     """Returns the seconds that an idle pod needs to become Ready, as a baseline for this machine."""
     security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-    container = {"name": "pause", "image": "localhost/pause:1", "imagePullPolicy": "Never",
-                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
-    body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"},
-            "spec": {"terminationGracePeriodSeconds": 0, "securityContext": security, "containers": [container]}}
+    container = {
+        "name": "pause",
+        "image": "localhost/pause:1",
+        "imagePullPolicy": "Never",
+        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+    }
+    body = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "bare"},
+        "spec": {"terminationGracePeriodSeconds": 0, "securityContext": security, "containers": [container]},
+    }
     begin = time.monotonic()
     namespace.create(body)
     namespace("wait", "--for=condition=Ready", "pod/bare", "--timeout=300s")

@@ -26,6 +26,7 @@ def test_budget_is_restored_after_an_edit():
         def right() -> bool:
             spec = cluster.namespace.get("pdb", name)["spec"]
             return spec.get("minAvailable") == 2 and "maxUnavailable" not in spec
+
         cluster.wait_until("the budget to be restored", right)
         cluster.healthy(3)
         traffic.finish()
@@ -69,8 +70,14 @@ def test_operations_move_and_replace_the_leader():
 
 def test_kinds_are_validated():
     """Runs the CRD contract tests, which also cover the simulated API server, against the real one."""
-    run = subprocess.run([ROOT / "build/tests/crd_contract_test", "--gtest_filter=*/Real"], cwd=ROOT, check=False,
-                         capture_output=True, text=True, env={**os.environ, "FAIRLEAD_KUBECONFIG": os.environ["KUBECONFIG"]})
+    run = subprocess.run(
+        [ROOT / "build/tests/crd_contract_test", "--gtest_filter=*/Real"],
+        cwd=ROOT,
+        check=False,
+        capture_output=True,
+        text=True,
+        env={**os.environ, "FAIRLEAD_KUBECONFIG": os.environ["KUBECONFIG"]},
+    )
     assert run.returncode == 0 and "SKIPPED" not in run.stdout, run.stdout[-4000:]
 
 

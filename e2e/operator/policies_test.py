@@ -26,9 +26,15 @@ def test_podsettings_survive_a_restore():
         secret = store["s3"].pop("credentialsSecret")
         env = [{"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}} for name in s3.credentials]
         common = {"labels": {"team": "a"}, "annotations": {"example.com/note": "b"}, "serviceAccountName": "own"}
-        cluster = KubeCluster(here, 1, backup={"store": store}, resources={"limits": {"memory": "512Mi"}}, jobs={**common, "env": env},
-                          pods={**common, "securityContext": {"runAsUser": USER, "fsGroup": USER}},
-                          storage={"reclaim": "Delete", "fixPermissions": True})
+        cluster = KubeCluster(
+            here,
+            1,
+            backup={"store": store},
+            resources={"limits": {"memory": "512Mi"}},
+            jobs={**common, "env": env},
+            pods={**common, "securityContext": {"runAsUser": USER, "fsGroup": USER}},
+            storage={"reclaim": "Delete", "fixPermissions": True},
+        )
         key = {"key": b64("key")}
         wait_for("a put", lambda: call(cluster.endpoint(), "kv/put", key))
         backup = run_task(cluster, BACKUP, "Saved")
@@ -50,7 +56,8 @@ def _check_refusals(cluster: KubeCluster) -> None:
         "reserved for the operator": {"jobs": {"labels": {"fairlead.io/cluster": "a"}}},
         "invalid name": {"pods": {"labels": {"a b": "c"}}},
         "managed by the operator": {"pods": {"env": [{"name": "ETCD_DATA_DIR", "value": "/tmp"}]}},
-        "at least 1h": {"tls": {"mode": "CertManager", "issuerRef": {"name": "a"}, "lifetime": "59m"}}}
+        "at least 1h": {"tls": {"mode": "CertManager", "issuerRef": {"name": "a"}, "lifetime": "59m"}},
+    }
     for message, spec in refused.items():
         with pytest.raises(CallError, match=message):
             cluster.namespace.patch("flc", cluster.name, {"spec": spec})
@@ -76,8 +83,10 @@ def test_subject_is_added_to_old_certificates(work):
                 pathlib.Path(work, name).write_bytes(base64.b64decode(text))
             return subprocess.run(["openssl", *command.split()], cwd=work, capture_output=True, check=True).stdout
 
-        openssl(f"{cluster.name}-authority", "req -x509 -CA tls.crt -CAkey tls.key -newkey rsa:2048 -nodes -subj / "
-                                             "-out old.crt -keyout old.key -config /dev/null")
+        openssl(
+            f"{cluster.name}-authority",
+            "req -x509 -CA tls.crt -CAkey tls.key -newkey rsa:2048 -nodes -subj / -out old.crt -keyout old.key -config /dev/null",
+        )
         here.patch("secret", clients, {"stringData": {f"tls.{e}": pathlib.Path(work, f"old.{e}").read_text() for e in ("crt", "key")}})
         here("annotate", "flc", cluster.name, "example.com/look=now")
         cluster.wait_until("a new certificate", lambda: b"fairlead" in openssl(clients, "x509 -in tls.crt -noout -subject"))

@@ -37,11 +37,17 @@ class Permission(NamedTuple):
 
 def granted(objects: Iterable[Json]) -> set[Permission]:
     """Returns the rules of all roles among these objects, except the aggregated roles for users."""
-    return {Permission(verb, f"{group}/{resource}".lstrip("/"), name, body["metadata"].get("namespace", ""))
-            for body in objects if body["kind"] in ("ClusterRole", "Role")
-            if not any("/aggregate-to-" in label for label in body["metadata"].get("labels", {})) for rule in body["rules"]
-            for group in rule["apiGroups"] for resource in rule["resources"] for verb in rule["verbs"]
-            for name in rule.get("resourceNames", [""])}
+    return {
+        Permission(verb, f"{group}/{resource}".lstrip("/"), name, body["metadata"].get("namespace", ""))
+        for body in objects
+        if body["kind"] in ("ClusterRole", "Role")
+        if not any("/aggregate-to-" in label for label in body["metadata"].get("labels", {}))
+        for rule in body["rules"]
+        for group in rule["apiGroups"]
+        for resource in rule["resources"]
+        for verb in rule["verbs"]
+        for name in rule.get("resourceNames", [""])
+    }
 
 
 def events(folder: pathlib.Path, pods: str) -> Iterator[Json]:
@@ -89,6 +95,5 @@ def faults(audit: Iterable[Json], everywhere: set[Permission], restricted: set[P
         needed = (call for call in used if roles is everywhere or call.resource not in CLUSTER_WIDE)
         found.update(f"{which} allows: {call}" for call in needed if not any(one.allows(call) for one in roles))
     if full_run:
-        found.update(f"never used: {one}" for one in everywhere
-                     if str(one) not in UNREACHED and not any(one.allows(call) for call in used))
+        found.update(f"never used: {one}" for one in everywhere if str(one) not in UNREACHED and not any(one.allows(call) for call in used))
     return sorted(found)

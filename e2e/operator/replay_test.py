@@ -1,4 +1,5 @@
 """Unit tests for the comparison of RBAC roles with the audit log."""
+
 import json
 import pathlib
 import tempfile
@@ -7,13 +8,20 @@ from replay import CLUSTERS, OPERATOR, UNREACHED, events, faults, granted
 
 
 def role(kind, namespace, *rules):
-    return {"kind": kind, "metadata": {"namespace": namespace} if namespace else {},
-            "rules": [dict(zip(("apiGroups", "resources", "verbs", "resourceNames"), rule, strict=False)) for rule in rules]}
+    return {
+        "kind": kind,
+        "metadata": {"namespace": namespace} if namespace else {},
+        "rules": [dict(zip(("apiGroups", "resources", "verbs", "resourceNames"), rule, strict=False)) for rule in rules],
+    }
 
 
 def call(verb, resource, namespace="e2e-pod", code=200, message="", **ref):
-    return {"verb": verb, "requestURI": "/x", "objectRef": {"resource": resource, "namespace": namespace, **ref},
-            "responseStatus": {"code": code, "message": message}}
+    return {
+        "verb": verb,
+        "requestURI": "/x",
+        "objectRef": {"resource": resource, "namespace": namespace, **ref},
+        "responseStatus": {"code": code, "message": message},
+    }
 
 
 PODS = [[""], ["pods"], ["get", "create", "patch"]]
@@ -21,8 +29,13 @@ LEASES = role("Role", OPERATOR, [["c.k8s.io"], ["leases"], ["create"]], [["c.k8s
 EVERYWHERE = granted([role("ClusterRole", "", PODS), LEASES, {"kind": "Deployment"}])
 RESTRICTED = granted([role("Role", CLUSTERS, PODS), LEASES])
 LOCK = {"resource": "leases", "namespace": OPERATOR, "apiGroup": "c.k8s.io", "name": "lock"}
-GOOD = [call("get", "pods", name="c-x"), call("patch", "pods", code=201), {"verb": "get", "requestURI": "/version"},
-        call("create", **LOCK), call("get", **LOCK)]
+GOOD = [
+    call("get", "pods", name="c-x"),
+    call("patch", "pods", code=201),
+    {"verb": "get", "requestURI": "/version"},
+    call("create", **LOCK),
+    call("get", **LOCK),
+]
 
 
 def expect(faults_expected, *more, full_run=False, audit=GOOD):
@@ -35,18 +48,29 @@ def test_roles_and_calls_agree():
 
 def test_a_call_that_no_role_allows():
     expect(["no role allows: delete pods", "no role for one namespace allows: delete pods"], call("delete", "pods"))
-    expect(["no role allows: patch pods/status", "no role for one namespace allows: patch pods/status"],
-                call("patch", "pods", subresource="status"))
+    expect(
+        ["no role allows: patch pods/status", "no role for one namespace allows: patch pods/status"],
+        call("patch", "pods", subresource="status"),
+    )
 
 
 def test_an_object_that_is_applied_is_created():
-    expect(["no role allows: create secrets", "no role allows: patch secrets", "no role for one namespace allows: create secrets",
-                 "no role for one namespace allows: patch secrets"], call("patch", "secrets", code=201))
+    expect(
+        [
+            "no role allows: create secrets",
+            "no role allows: patch secrets",
+            "no role for one namespace allows: create secrets",
+            "no role for one namespace allows: patch secrets",
+        ],
+        call("patch", "secrets", code=201),
+    )
 
 
 def test_another_name_than_the_role_has():
-    expect(["no role allows: get c.k8s.io/leases", "no role for one namespace allows: get c.k8s.io/leases"],
-                call("get", **{**LOCK, "name": "other"}))
+    expect(
+        ["no role allows: get c.k8s.io/leases", "no role for one namespace allows: get c.k8s.io/leases"],
+        call("get", **{**LOCK, "name": "other"}),
+    )
 
 
 def test_a_call_outside_the_only_namespace():

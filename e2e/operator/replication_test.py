@@ -1,4 +1,5 @@
 """Standby clusters and continuous backup, with the commands of the manual."""
+
 import contextlib
 import json
 import random

@@ -1,4 +1,5 @@
 """Compares the operator's requests during the other scenarios with the RBAC roles of the manifests and the chart."""
+
 import replay
 from harness import ROOT
 from helm import OPERATOR, objects, template

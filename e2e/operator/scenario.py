@@ -71,8 +71,16 @@ def namespace(name: str) -> Iterator[Namespace]:
     here = Namespace(f"e2e-{name}")
     shutil.rmtree(LOGS / name, ignore_errors=True)
     (LOGS / name).mkdir(parents=True)
-    kubectl("create", "-f", "-", stdin={"apiVersion": "v1", "kind": "Namespace", "metadata": {
-        "name": here.name, "labels": {ENFORCE: "restricted", f"{ENFORCE}-version": "latest"}}})
+    kubectl(
+        "create",
+        "-f",
+        "-",
+        stdin={
+            "apiVersion": "v1",
+            "kind": "Namespace",
+            "metadata": {"name": here.name, "labels": {ENFORCE: "restricted", f"{ENFORCE}-version": "latest"}},
+        },
+    )
     try:
         yield here
     finally:
@@ -94,9 +102,13 @@ def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[K
 
 def _save(here: Namespace, folder: pathlib.Path) -> None:
     """Saves objects, Events and logs for debugging."""
-    commands = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "fairlead", "-o", "yaml"],
-                 "events": ["get", "events", "--sort-by=.lastTimestamp"], "pods": ["describe", "pods"],
-                 "members": ["logs", "--selector=app.kubernetes.io/name=fairlead", "--prefix", "--tail=1000"]}
+    commands = {
+        "objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"],
+        "clusters": ["get", "fairlead", "-o", "yaml"],
+        "events": ["get", "events", "--sort-by=.lastTimestamp"],
+        "pods": ["describe", "pods"],
+        "members": ["logs", "--selector=app.kubernetes.io/name=fairlead", "--prefix", "--tail=1000"],
+    }
     for name, words in commands.items():
         with contextlib.suppress(CallError):
             (folder / f"{name}.txt").write_text(here(*words))

@@ -57,14 +57,22 @@ def _rotate_ca(cluster: KubeCluster, secured: Traffic) -> None:
     name, pods = "rotate", uids(cluster.pods())
     old, quiet = cluster.namespace.get("secret", f"{cluster.name}-client")["data"]["ca.crt"], secured.slowest(QUIET)
     secured.gap()
-    cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadOperation", "metadata": {"name": name},
-                              "spec": {"clusterRef": {"name": cluster.name}, "rotateCertificates": {}}})
+    cluster.namespace.create(
+        {
+            "apiVersion": "fairlead.io/v1alpha1",
+            "kind": "FairleadOperation",
+            "metadata": {"name": name},
+            "spec": {"clusterRef": {"name": cluster.name}, "rotateCertificates": {}},
+        }
+    )
     cluster.namespace("wait", "--for=condition=Complete", f"flo/{name}", "--timeout=600s")
     assert cluster.namespace.get("secret", f"{cluster.name}-client")["data"]["ca.crt"] != old, "the CA has not changed"
     cluster.healthy(3)
     assert uids(cluster.pods()) == pods, "pods were replaced for certificates"
-    note(f"CA rotation: 99 % of the writes by https took at most {secured.slowest():.0f} ms, before it {quiet:.0f} ms; "
-         f"they paused {secured.gap()}")
+    note(
+        f"CA rotation: 99 % of the writes by https took at most {secured.slowest():.0f} ms, before it {quiet:.0f} ms; "
+        f"they paused {secured.gap()}"
+    )
     # New connections trust only the new CA.
     cluster.delete_pod(cluster.leader())
     cluster.healthy(3)
@@ -73,8 +81,15 @@ def _rotate_ca(cluster: KubeCluster, secured: Traffic) -> None:
 
 def _toggle_authentication(cluster: KubeCluster) -> None:
     tls_clients.etcdctl_in_pod(cluster, "put", "x", "1")
-    cluster.namespace.create({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "root"}, "type": "kubernetes.io/basic-auth",
-                              "stringData": {"username": "root", "password": PASSWORD}})
+    cluster.namespace.create(
+        {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": {"name": "root"},
+            "type": "kubernetes.io/basic-auth",
+            "stringData": {"username": "root", "password": PASSWORD},
+        }
+    )
     cluster.namespace.patch("flc", cluster.name, {"spec": {"auth": {"rootSecretName": "root"}}})
     range_of_x = {"key": base64.b64encode(b"x").decode()}
 
@@ -97,6 +112,8 @@ def _disable_tls(cluster: KubeCluster, traffic: Traffic) -> None:
     """Returns to plain HTTP, which the first writer has used throughout."""
     _tls(cluster, None)
     note(f"http alone: healthy after {cluster.healthy(3):.0f} s; writes by http paused {traffic.gap()}")
-    cluster.wait_until("the Secrets to go", lambda: not any(
-        one["metadata"]["name"].startswith(f"{cluster.name}-") for one in cluster.namespace.all("secrets")))
+    cluster.wait_until(
+        "the Secrets to go",
+        lambda: not any(one["metadata"]["name"].startswith(f"{cluster.name}-") for one in cluster.namespace.all("secrets")),
+    )
     traffic.finish()

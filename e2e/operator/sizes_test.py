@@ -37,8 +37,10 @@ def test_rolling_update():
         traffic.gap()
         _resources(cluster, "50m")
         took, slowest = cluster.healthy(3), traffic.slowest()
-        note(f"other resources: healthy after {took:.0f} s; 99 % of the writes within {slowest:.0f} ms, {quiet:.0f} ms before; "
-             f"writes paused {traffic.gap()}")
+        note(
+            f"other resources: healthy after {took:.0f} s; 99 % of the writes within {slowest:.0f} ms, {quiet:.0f} ms before; "
+            f"writes paused {traffic.gap()}"
+        )
         after = uids(cluster.pods())
         assert before.keys() == after.keys() and not set(before.values()) & set(after.values()), "each pod is replaced, no member is"
         _resources(cluster, "1000")
@@ -71,8 +73,14 @@ def test_many_idle_clusters_cost_few_requests():
     count, begin = 100, time.monotonic()
     with namespace("many") as here:
         for i in range(count):
-            here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": f"c{i}"},
-                         "spec": {"replicas": 1, "storage": {"size": "1Gi"}}})
+            here.create(
+                {
+                    "apiVersion": "fairlead.io/v1alpha1",
+                    "kind": "FairleadCluster",
+                    "metadata": {"name": f"c{i}"},
+                    "spec": {"replicas": 1, "storage": {"size": "1Gi"}},
+                }
+            )
         wait_for("all clusters to be ready", lambda: sum(is_true(one, "Ready") for one in here.all("flc")) == count, CLUSTER_TIMEOUT * 3)
         note(f"{count} clusters are ready after {time.monotonic() - begin:.0f} s; the operator has {_operator_mib():.0f} MiB")
         time.sleep(330)  # A member writes a checkpoint five minutes after its start, which changes status.dbSize once.
@@ -94,8 +102,11 @@ def _operator_mib() -> float:
 def _requests() -> int:
     """Counts the requests for fairlead.io resources, except watches. While the test sleeps, only the operator sends them."""
     lines = kubectl("get", "--raw", "/metrics").splitlines()
-    counters = (line for line in lines if line.startswith("apiserver_request_total{") and 'group="fairlead.io"' in line
-            and 'verb="WATCH"' not in line)
+    counters = (
+        line
+        for line in lines
+        if line.startswith("apiserver_request_total{") and 'group="fairlead.io"' in line and 'verb="WATCH"' not in line
+    )
     return sum(int(float(line.rsplit(" ", 1)[1])) for line in counters)
 
 

@@ -36,8 +36,14 @@ class Repository:
         self.sync()
 
     def run(self, cluster: KubeCluster, kind: str, reason: str, **spec: object) -> None:
-        self.tasks.append({"apiVersion": "fairlead.io/v1alpha1", "kind": kind, "metadata": {"name": "task"},
-                           "spec": {"clusterRef": {"name": cluster.name}, **spec}})
+        self.tasks.append(
+            {
+                "apiVersion": "fairlead.io/v1alpha1",
+                "kind": kind,
+                "metadata": {"name": "task"},
+                "spec": {"clusterRef": {"name": cluster.name}, **spec},
+            }
+        )
         self.commit()
         wait_for_task(cluster, kind, "task", reason)
 
@@ -75,15 +81,33 @@ class Repository:
 def _local_volumes() -> Iterator[str]:
     """A storage class with volumes of its own. Unlike host paths, they follow fsGroup."""
     name = f"strict-{secrets.token_hex(3)}"
-    items: list[Json] = [{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name},
-                          "provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}]
+    items: list[Json] = [
+        {
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "StorageClass",
+            "metadata": {"name": name},
+            "provisioner": "kubernetes.io/no-provisioner",
+            "volumeBindingMode": "WaitForFirstConsumer",
+        }
+    ]
     for i, node in enumerate(all_nodes() * 10):
         folder = STATE / node / "disks" / f"{name}-{i}"
         folder.mkdir()
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
-        items.append({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": folder.name},
-                      "spec": {"storageClassName": name, "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
-                               "local": {"path": str(folder)}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
+        items.append(
+            {
+                "apiVersion": "v1",
+                "kind": "PersistentVolume",
+                "metadata": {"name": folder.name},
+                "spec": {
+                    "storageClassName": name,
+                    "capacity": {"storage": "1Gi"},
+                    "accessModes": ["ReadWriteOnce"],
+                    "local": {"path": str(folder)},
+                    "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+                },
+            }
+        )
     everything = {"apiVersion": "v1", "kind": "List", "items": items}
     kubectl("create", "-f", "-", stdin=everything)
     try:
@@ -94,10 +118,22 @@ def _local_volumes() -> Iterator[str]:
 
 def _set_policies(here: Namespace) -> None:
     here("create", "quota", "quota", "--hard=pods=6,requests.cpu=1,limits.memory=4Gi")
-    here.create({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "limits"},
-                 "spec": {"limits": [{"type": "Container", "min": {"memory": "16Mi"}, "max": {"memory": "1Gi"}}]}})
-    here.create({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "default-deny"},
-                 "spec": {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}})
+    here.create(
+        {
+            "apiVersion": "v1",
+            "kind": "LimitRange",
+            "metadata": {"name": "limits"},
+            "spec": {"limits": [{"type": "Container", "min": {"memory": "16Mi"}, "max": {"memory": "1Gi"}}]},
+        }
+    )
+    here.create(
+        {
+            "apiVersion": "networking.k8s.io/v1",
+            "kind": "NetworkPolicy",
+            "metadata": {"name": "default-deny"},
+            "spec": {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]},
+        }
+    )
 
 
 def test_hostile_namespace_policies():
@@ -105,10 +141,21 @@ def test_hostile_namespace_policies():
     with bucket() as s3, _local_volumes() as storage_class, namespace("hostile") as here, injector(here, user):
         _set_policies(here)
         cluster = KubeCluster.existing(here, "demo")
-        git = Repository(here, {"networkPolicy": {"enabled": True, "egress": True}, "spec": {
-            "replicas": 1, "tls": {"allowHTTP": True}, "pods": {"securityContext": {}}, "backup": {"store": s3.store(here)},
-            "bootstrap": {"restoreIfExists": True}, "storage": {"storageClassName": storage_class},
-            "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "512Mi"}}}})
+        git = Repository(
+            here,
+            {
+                "networkPolicy": {"enabled": True, "egress": True},
+                "spec": {
+                    "replicas": 1,
+                    "tls": {"allowHTTP": True},
+                    "pods": {"securityContext": {}},
+                    "backup": {"store": s3.store(here)},
+                    "bootstrap": {"restoreIfExists": True},
+                    "storage": {"storageClassName": storage_class},
+                    "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "512Mi"}},
+                },
+            },
+        )
         with git.syncing():
             note(f"installed as user {user} after {cluster.healthy(1):.0f} s")
             cluster.put("saved")

@@ -1,4 +1,5 @@
 """Creates backups, restores and operations, waits for them, and checks restored data."""
+
 import json
 import secrets
 import time
@@ -16,8 +17,14 @@ BACKUP, SCHEDULE, RESTORE = "FairleadBackup", "FairleadBackupSchedule", "Fairlea
 
 def create_task(cluster: KubeCluster, kind: str, **spec: object) -> str:
     name = "x" + secrets.token_hex(3)
-    cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": kind, "metadata": {"name": name},
-                              "spec": {"clusterRef": {"name": cluster.name}, **spec}})
+    cluster.namespace.create(
+        {
+            "apiVersion": "fairlead.io/v1alpha1",
+            "kind": kind,
+            "metadata": {"name": name},
+            "spec": {"clusterRef": {"name": cluster.name}, **spec},
+        }
+    )
     return name
 
 
@@ -40,8 +47,14 @@ def run_task(cluster: KubeCluster, kind: str, reason: str, **spec: object) -> Js
 def run_operation(cluster: KubeCluster, task: Json) -> None:
     """Creates a FairleadOperation and waits until it is complete."""
     name, begin = next(iter(task)).lower(), time.monotonic()
-    cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadOperation", "metadata": {"name": name},
-                              "spec": {"clusterRef": {"name": cluster.name}, "ttlSecondsAfterFinished": 30, **task}})
+    cluster.namespace.create(
+        {
+            "apiVersion": "fairlead.io/v1alpha1",
+            "kind": "FairleadOperation",
+            "metadata": {"name": name},
+            "spec": {"clusterRef": {"name": cluster.name}, "ttlSecondsAfterFinished": 30, **task},
+        }
+    )
     cluster.namespace("wait", f"flo/{name}", "--for=condition=Complete", "--timeout=600s")
     note(f"{name} is complete after {time.monotonic() - begin:.1f} s")
 

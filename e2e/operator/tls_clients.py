@@ -1,4 +1,5 @@
 """Clients of a cluster with TLS, inside and outside Kubernetes."""
+
 import base64
 import contextlib
 import pathlib

@@ -26,8 +26,9 @@ class Traffic:
         self.errors: list[str] = []  # write errors other than timeouts; set by finish()
 
     def _start(self, command: str, log: str, *flags: str) -> Process:
-        return Process(self.folder / f"{log}.log", WRITER, command, "--endpoints", self.endpoint, "--log", self.folder / log,
-                       *self._flags, *flags).spawn()
+        return Process(
+            self.folder / f"{log}.log", WRITER, command, "--endpoints", self.endpoint, "--log", self.folder / log, *self._flags, *flags
+        ).spawn()
 
     def writes(self) -> list[Write]:
         """Returns the acknowledged writes. An incomplete last line is ignored."""
@@ -85,8 +86,11 @@ class Traffic:
         record.watches = {"watcher": [event for event in self._events() if event.revision <= last]}
         figures = dict(line.split() for line in self._writer.lines() if len(line.split()) == 2)
         self.errors = [line for line in self._writer.lines(" times: ") if "deadline exceeded" not in line]
-        print(f"     {figures['acknowledged']} writes acknowledged, {figures['unknown']} failed; longest gap "
-              f"{int(figures['longest_pause_ms']) / 1000:.2f} s; {len(history)} events", flush=True)
+        print(
+            f"     {figures['acknowledged']} writes acknowledged, {figures['unknown']} failed; longest gap "
+            f"{int(figures['longest_pause_ms']) / 1000:.2f} s; {len(history)} events",
+            flush=True,
+        )
         faults = check(record, history)
         assert not faults, f"{len(faults)} faults:\n" + "\n".join(faults[:20])
         return history

@@ -1,6 +1,5 @@
 """Members move to other volumes and nodes, and the operator takes over a running cluster."""
 
-
 from fairlead_cluster import KubeCluster
 from harness import Json
 from kube import Namespace, kubectl
@@ -21,8 +20,9 @@ def test_storage_grows_and_shrinks():
             _spec(cluster, {"storage": {"size": "3Gi"}})
             cluster.wait_until("larger claims", lambda: _sizes(cluster) == {"3Gi"})
             for name in cluster.claims():  # simulates the CSI driver
-                cluster.namespace("patch", "pvc", name, "--subresource=status", "--type=merge",
-                                  "-p", '{"status": {"capacity": {"storage": "3Gi"}}}')
+                cluster.namespace(
+                    "patch", "pvc", name, "--subresource=status", "--type=merge", "-p", '{"status": {"capacity": {"storage": "3Gi"}}}'
+                )
             # While volumes grow, the cluster stays healthy with its previous quota.
             cluster.wait_until("the new size to be accepted", lambda: cluster.condition("SpecAccepted")["status"] == "True")
             note(f"3 GiB, in place: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
@@ -98,21 +98,48 @@ def _start_statefulset(here: Namespace) -> str:
     name, labels = f"old.{here.name}.svc", {"app.kubernetes.io/name": "fairlead"}
     peers = ",".join(f"old-{i}=http://old-{i}.{name}:2380" for i in range(3))
     ports = [{"name": "client", "port": 2379}, {"name": "peer", "port": 2380}]
-    here.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "old"},
-                 "spec": {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": {"app": "old"}, "ports": ports}})
+    here.create(
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "old"},
+            "spec": {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": {"app": "old"}, "ports": ports},
+        }
+    )
     here.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "store"}, "spec": {"selector": labels, "ports": ports[:1]}})
-    container = {"name": "fairlead", "image": "localhost/fairlead:dev", "imagePullPolicy": "Never",
-                 "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
-                 "args": ["--name=$(POD)", f"--initial-cluster={peers}", f"--initial-advertise-peer-urls=http://$(POD).{name}:2380",
-                          f"--advertise-client-urls=http://$(POD).{name}:2379"],
-                 "readinessProbe": {"httpGet": {"path": "/readyz", "port": 2379}, "periodSeconds": 1},
-                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
-                 "volumeMounts": [{"name": "data", "mountPath": "/var/lib/fairlead"}]}
+    container = {
+        "name": "fairlead",
+        "image": "localhost/fairlead:dev",
+        "imagePullPolicy": "Never",
+        "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+        "args": [
+            "--name=$(POD)",
+            f"--initial-cluster={peers}",
+            f"--initial-advertise-peer-urls=http://$(POD).{name}:2380",
+            f"--advertise-client-urls=http://$(POD).{name}:2379",
+        ],
+        "readinessProbe": {"httpGet": {"path": "/readyz", "port": 2379}, "periodSeconds": 1},
+        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        "volumeMounts": [{"name": "data", "mountPath": "/var/lib/fairlead"}],
+    }
     user = {"runAsNonRoot": True, "fsGroup": 65532, "seccompProfile": {"type": "RuntimeDefault"}}
-    pod = {"metadata": {"labels": {"app": "old", **labels}},
-           "spec": {"securityContext": user, "containers": [container], "volumes": [{"name": "data", "emptyDir": {}}]}}
-    here.create({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "old"},
-                 "spec": {"serviceName": "old", "replicas": 3, "podManagementPolicy": "Parallel",
-                          "selector": {"matchLabels": {"app": "old"}}, "template": pod}})
+    pod = {
+        "metadata": {"labels": {"app": "old", **labels}},
+        "spec": {"securityContext": user, "containers": [container], "volumes": [{"name": "data", "emptyDir": {}}]},
+    }
+    here.create(
+        {
+            "apiVersion": "apps/v1",
+            "kind": "StatefulSet",
+            "metadata": {"name": "old"},
+            "spec": {
+                "serviceName": "old",
+                "replicas": 3,
+                "podManagementPolicy": "Parallel",
+                "selector": {"matchLabels": {"app": "old"}},
+                "template": pod,
+            },
+        }
+    )
     here("rollout", "status", "statefulset/old", "--timeout=300s")
     return f"http://{here.get('service', 'store')['spec']['clusterIP']}:2379"

@@ -104,8 +104,16 @@ def test_names_and_certificates_of_another_distribution(private_network, work, p
     write(root, "etc/nsswitch.conf", b"passwd: sss systemd\nhosts: mymachines mdns4_minimal [NOTFOUND=return] resolve myhostname\n")
     write(root, "etc/hosts", b"127.0.0.1 in-hosts.test\n")
     write(root, "etc/resolv.conf", b"nameserver 127.0.0.1\n")
-    Process(work / "dns.log", "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/test/",
-            "--host-record=in-dns.test,127.0.0.1").spawn().wait_for_log("started")
+    Process(
+        work / "dns.log",
+        "dnsmasq",
+        "--no-daemon",
+        "--conf-file=/dev/null",
+        "--no-resolv",
+        "--no-hosts",
+        "--local=/test/",
+        "--host-record=in-dns.test,127.0.0.1",
+    ).spawn().wait_for_log("started")
     prefix = chroot(root, arch)
     client = *prefix, "/fairleadctl", "--dial-timeout=60s", "--command-timeout=60s"
 
@@ -125,10 +133,19 @@ def test_names_and_certificates_of_another_distribution(private_network, work, p
 
     # Two members have a quorum only if they resolve each other's names.
     for n in (1, 2):
-        Process(work / f"m{n}.log", *prefix, "/fairlead", f"--name=m{n}", "--cert-file=/server.crt", "--key-file=/server.key",
-                f"--listen-client-urls=https://127.0.0.1:{n}379", f"--advertise-client-urls=https://{host}:{n}379",
-                f"--listen-peer-urls=http://127.0.0.1:{n}380", f"--initial-advertise-peer-urls=http://{host}:{n}380",
-                f"--initial-cluster=m1=http://{host}:1380,m2=http://{host}:2380").spawn()
+        Process(
+            work / f"m{n}.log",
+            *prefix,
+            "/fairlead",
+            f"--name=m{n}",
+            "--cert-file=/server.crt",
+            "--key-file=/server.key",
+            f"--listen-client-urls=https://127.0.0.1:{n}379",
+            f"--advertise-client-urls=https://{host}:{n}379",
+            f"--listen-peer-urls=http://127.0.0.1:{n}380",
+            f"--initial-advertise-peer-urls=http://{host}:{n}380",
+            f"--initial-cluster=m1=http://{host}:1380,m2=http://{host}:2380",
+        ).spawn()
     assert run(*client, f"--endpoints=https://{host}:1379", "put", "a", "b", env=env).stdout == "OK\n"
 
 

@@ -27,8 +27,10 @@ def archive(work, monkeypatch):
     run("helm", "uninstall", "demo", "--ignore-not-found")
     kubectl("delete", "flc", "--all", "--timeout=2m")
     run("helm", "uninstall", "fairlead-operator", "--namespace=fairlead-system", "--wait")
-    wait_for("pods and volumes to be deleted",
-             lambda: not kubectl("get", "pods,pvc", "-oname") + kubectl("get", "pods", "--namespace=fairlead-system", "-oname"))
+    wait_for(
+        "pods and volumes to be deleted",
+        lambda: not kubectl("get", "pods,pvc", "-oname") + kubectl("get", "pods", "--namespace=fairlead-system", "-oname"),
+    )
 
 
 def install_operator(charts: str, *flags: str) -> None:

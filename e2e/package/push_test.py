@@ -37,8 +37,11 @@ def test_pushing_again_changes_nothing(work):
 def test_tls_and_login(work, pki, monkeypatch):
     certificate, password = pki.issue("registry"), secrets.token_hex()
     run("htpasswd", "-Bic", work / "users", "alice", input=password)
-    registry = start_registry(work, tls={"certificate": str(certificate.cert), "key": str(certificate.key)},
-                              auth={"htpasswd": {"realm": "test", "path": str(work / "users")}})
+    registry = start_registry(
+        work,
+        tls={"certificate": str(certificate.cert), "key": str(certificate.key)},
+        auth={"htpasswd": {"realm": "test", "path": str(work / "users")}},
+    )
     assert "SSL_CERT_FILE" in push(registry, code=1).stderr
     monkeypatch.setenv("SSL_CERT_FILE", str(certificate.ca))
     assert f"docker login {registry}" in push(registry, code=1).stderr
@@ -56,10 +59,16 @@ def test_connection_errors(private_network, work):
     assert "is unreachable" in push(f"127.0.0.1:{free_port()}/team", code=1).stderr
 
 
-@pytest.mark.parametrize("args, message", [
-    ("", "needs a registry"), ("localhost/a --plainhttp", "does not accept '--plainhttp'"), ("localhost/a b", "does not accept 'b'"),
-    ("localhost/a --charts", "needs a value"), ("localhost/a --charts=localhost/a/", "would replace the images"),
-    *((name, "not a valid REGISTRY/PATH") for name in ("team", "https://localhost/a", "localhost/A", "localhost/a:1", "localhost//a")),
-])
+@pytest.mark.parametrize(
+    "args, message",
+    [
+        ("", "needs a registry"),
+        ("localhost/a --plainhttp", "does not accept '--plainhttp'"),
+        ("localhost/a b", "does not accept 'b'"),
+        ("localhost/a --charts", "needs a value"),
+        ("localhost/a --charts=localhost/a/", "would replace the images"),
+        *((name, "not a valid REGISTRY/PATH") for name in ("team", "https://localhost/a", "localhost/A", "localhost/a:1", "localhost//a")),
+    ],
+)
 def test_usage_errors(private_network, args, message):
     assert message in push(*args.split(), code=1).stderr

@@ -28,8 +28,12 @@ def unpack_archive(directory: Path, arch: str = NATIVE) -> Path:
 def start_registry(work: Path, *, address: str = "", prefix: Sequence[str] = (), tls: Json | None = None, auth: Json | None = None) -> str:
     """Returns its address. Registries with the same `work` have the same contents."""
     address = address or f"127.0.0.1:{free_port()}"
-    config = {"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(work / "registry")}},
-              "http": {"addr": address, "tls": tls or {}}, "auth": auth or {}}
+    config = {
+        "version": "0.1",
+        "storage": {"filesystem": {"rootdirectory": str(work / "registry")}},
+        "http": {"addr": address, "tls": tls or {}},
+        "auth": auth or {},
+    }
     (work / "registry.yaml").write_text(json.dumps(config))
     Process(work / "registry.log", *prefix, "docker-registry", "serve", work / "registry.yaml").spawn().wait_for_log("listening on")
     return address

@@ -18,8 +18,10 @@ ALL_KEYS: Json = {"key": b64("\0"), "range_end": b64("\0")}
 
 def root_token(url: str, secret: bytes) -> str:
     """Signs a JWT for root with the secret of --auth-token, so that no password has to be stored."""
+
     def part(value: Json) -> str:
         return base64.urlsafe_b64encode(json.dumps(value).encode()).decode().rstrip("=")
+
     revision = int(call(url, "auth/status").get("authRevision", 0))
     head = f"{part({'alg': 'HS256', 'typ': 'JWT'})}.{part({'username': 'root', 'revision': revision, 'exp': int(time.time()) + 3600})}"
     sign = base64.urlsafe_b64encode(hmac.new(secret, head.encode(), hashlib.sha256).digest()).decode().rstrip("=")
@@ -33,8 +35,10 @@ def key_lines(reply: Json) -> list[str]:
         value = base64.b64decode(kv.get("value", ""))
         short = len(value) <= 40 and value.isascii()
         text = value.decode() if short else f"{len(value)} bytes, sha256 {hashlib.sha256(value).hexdigest()[:16]}"
-        lines.append(f"{unb64(kv['key'])} = {text} created {kv['create_revision']} changed {kv['mod_revision']} "
-                     f"version {kv['version']} lease {int(kv.get('lease', 0)):x}")
+        lines.append(
+            f"{unb64(kv['key'])} = {text} created {kv['create_revision']} changed {kv['mod_revision']} "
+            f"version {kv['version']} lease {int(kv.get('lease', 0)):x}"
+        )
     return lines
 
 
@@ -74,8 +78,10 @@ def users_and_roles(url: str, token: str) -> Json:
     for name in call(url, "auth/user/list", token=token).get("users", []):
         users[name] = call(url, "auth/user/get", {"name": name}, token).get("roles", [])
     for name in call(url, "auth/role/list", token=token).get("roles", []):
-        roles[name] = [f"{p.get('permType', 'READ')} {unb64(p.get('key', ''))} {unb64(p.get('range_end', ''))!r}"
-                       for p in call(url, "auth/role/get", {"role": name}, token).get("perm", [])]
+        roles[name] = [
+            f"{p.get('permType', 'READ')} {unb64(p.get('key', ''))} {unb64(p.get('range_end', ''))!r}"
+            for p in call(url, "auth/role/get", {"role": name}, token).get("perm", [])
+        ]
     return {"users": users, "roles": roles, "enabled": call(url, "auth/status").get("enabled", False)}
 
 
@@ -104,8 +110,10 @@ def content(url: str, token: str = "") -> Json:
 
 def same_everywhere(urls: list[str], token: str = "") -> Json:
     """Waits until all members have the same content, and returns it."""
+
     def agreed() -> Json | None:
         contents = [content(url, token) for url in urls]
         return contents[0] if all(one == contents[0] for one in contents) else None
+
     found: Json = wait_for("the members to have the same content", agreed)
     return found

@@ -1,4 +1,5 @@
 """Checks that the current build reads the data of earlier releases and can write to it."""
+
 import gzip
 import json
 import secrets
@@ -52,8 +53,19 @@ def test_public_snapshot(release, work):
     expected = json.loads((release / "checkpoint.json").read_text())  # The snapshot was taken from this member.
     (work / "snapshot.db").write_bytes(gzip.decompress((release / "snapshot.db.gz").read_bytes()))
     member = Member(work, "restored")
-    fairleadctl("snapshot", "restore", work / "snapshot.db", "--data-dir", member.data, "--name", member.name,
-                "--initial-cluster", member.initial_cluster, "--initial-advertise-peer-urls", member.peer_url)
+    fairleadctl(
+        "snapshot",
+        "restore",
+        work / "snapshot.db",
+        "--data-dir",
+        member.data,
+        "--name",
+        member.name,
+        "--initial-cluster",
+        member.initial_cluster,
+        "--initial-advertise-peer-urls",
+        member.peer_url,
+    )
     found = content(member.start().url)
     for key in ("revision", "compacted", "hash", "keys", "history", "leases", "rights"):  # A restore resets members and alarms.
         assert found[key] == expected[key], key

@@ -4,6 +4,7 @@
 Each case is an archive of data directories and a JSON file with the content that the release reported.
 No password is stored, because the tests sign their own token.
 """
+
 import base64
 import gzip
 import json
@@ -38,12 +39,20 @@ def fill(url: str, token: str = "") -> None:
     put(url, "/leased/gone", "its lease is revoked", 0x33, token)
     for i in range(0, 12, 3):
         put(url, f"/app/{i:02}", f"second {i}", token=token)
-    call(url, "kv/txn", {
-        "compare": [{"key": b64("/app/01"), "target": "VALUE", "result": "EQUAL", "value": b64("first 1")}],
-        "success": [{"request_put": {"key": b64("/txn/x"), "value": b64("1")}},
-                    {"request_put": {"key": b64("/txn/y"), "value": b64("2")}},
-                    {"request_delete_range": {"key": b64("/app/02")}}],
-        "failure": [{"request_put": {"key": b64("/txn/wrong"), "value": b64("1")}}]}, token)
+    call(
+        url,
+        "kv/txn",
+        {
+            "compare": [{"key": b64("/app/01"), "target": "VALUE", "result": "EQUAL", "value": b64("first 1")}],
+            "success": [
+                {"request_put": {"key": b64("/txn/x"), "value": b64("1")}},
+                {"request_put": {"key": b64("/txn/y"), "value": b64("2")}},
+                {"request_delete_range": {"key": b64("/app/02")}},
+            ],
+            "failure": [{"request_put": {"key": b64("/txn/wrong"), "value": b64("1")}}],
+        },
+        token,
+    )
     put(url, "/app/02", "created again", token=token)
     call(url, "kv/deleterange", {"key": b64("/app/1"), "range_end": b64("/app/2")}, token)
     call(url, "lease/revoke", {"ID": 0x33}, token)
@@ -67,9 +76,25 @@ class Maker:
 
     def archive(self, case: str, members: list[Member]) -> None:
         """The archive is sparse, because log segments are mostly empty."""
-        subprocess.run(["tar", "-C", str(self.work), "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
-                        "--numeric-owner", "-I", "gzip -9n", "-cf", str(self.out / f"{case}.tar.gz"),
-                        *[member.data.name for member in members]], check=True)
+        subprocess.run(
+            [
+                "tar",
+                "-C",
+                str(self.work),
+                "--sparse",
+                "--hole-detection=raw",
+                "--sort=name",
+                "--owner=0",
+                "--group=0",
+                "--numeric-owner",
+                "-I",
+                "gzip -9n",
+                "-cf",
+                str(self.out / f"{case}.tar.gz"),
+                *[member.data.name for member in members],
+            ],
+            check=True,
+        )
 
     def save_content(self, case: str, found: object) -> None:
         (self.out / f"{case}.json").write_text(json.dumps(found, indent=1, ensure_ascii=False) + "\n")

@@ -4,6 +4,7 @@
 `promises.py ROOT BIN_DIR` prints one line for each. It takes candidate names from the string literals in the sources under ROOT
 and keeps those that the programs accept. Needs Debian's python3-yaml.
 """
+
 import concurrent.futures
 import functools
 import json
@@ -19,8 +20,14 @@ import yaml
 from make import fill
 from harness import Member, Process, isolate, run, wait_for
 
-SECTIONS = ("client-transport-security", "peer-transport-security", "socket-options", "discovery-config", "discovery-config.secure",
-            "discovery-config.auth")
+SECTIONS = (
+    "client-transport-security",
+    "peer-transport-security",
+    "socket-options",
+    "discovery-config",
+    "discovery-config.secure",
+    "discovery-config.auth",
+)
 TOOLS = ("fairleadctl", "etcdctl", "etcdutl")
 Names = set[str]
 FLAG_SOURCES = ("server/main", "server/config", "server/bootstrap", "server/process", "server/proxy", "server/discovery_service")
@@ -66,6 +73,7 @@ class Promises:
 
         def known(name: str) -> bool:
             return re.search(rf"not defined: -{name}\b(?!-)", output(self.server, f"--{name}=", "--no-such-flag")) is None
+
         return chosen(names, known)
 
     def proxy_flags(self, command: str) -> Names:
@@ -74,6 +82,7 @@ class Promises:
         def known(name: str) -> bool:
             error = output(self.server, command, "start", f"--{name}=", "--no-such-flag")
             return re.search(rf"unknown flag: --{name}\b(?!-)", error) is None
+
         return chosen(names, known)
 
     def variables(self) -> dict[str, str]:
@@ -88,9 +97,15 @@ class Promises:
         if self.wanted is None:
             keys |= {f"{section}.{key}" for section in SECTIONS for key in keys if "." not in key}
         member = Member(self.work, "config", program=self.server)
-        needed = {"name": "config", "data-dir": str(member.data), "listen-client-urls": member.url, "advertise-client-urls": member.url,
-                  "listen-peer-urls": member.peer_url, "initial-advertise-peer-urls": member.peer_url,
-                  "initial-cluster": f"config={member.peer_url}"}
+        needed = {
+            "name": "config",
+            "data-dir": str(member.data),
+            "listen-client-urls": member.url,
+            "advertise-client-urls": member.url,
+            "listen-peer-urls": member.peer_url,
+            "initial-advertise-peer-urls": member.peer_url,
+            "initial-cluster": f"config={member.peer_url}",
+        }
         off: Names = set()  # These keys reject null and need an explicit false.
         while True:
             text: dict[str, Any] = {}
@@ -171,8 +186,26 @@ class Promises:
     def has_rpc(path: str) -> bool:
         """A call without a request changes nothing, and times out after a second. UNIMPLEMENTED is 12."""
         # With a body, an early response would abort the upload, and curl might then omit the response.
-        reply = output("curl", "-s", "-m", "50", "--http2-prior-knowledge", "-X", "POST", "-H", "content-type: application/grpc",
-                       "-H", "te: trailers", "-H", "grpc-timeout: 1S", "-o", "/dev/null", "-D", "-", f"http://127.0.0.1:2379{path}")
+        reply = output(
+            "curl",
+            "-s",
+            "-m",
+            "50",
+            "--http2-prior-knowledge",
+            "-X",
+            "POST",
+            "-H",
+            "content-type: application/grpc",
+            "-H",
+            "te: trailers",
+            "-H",
+            "grpc-timeout: 1S",
+            "-o",
+            "/dev/null",
+            "-D",
+            "-",
+            f"http://127.0.0.1:2379{path}",
+        )
         status = re.search(r"^grpc-status: (\d+)", reply, re.MULTILINE)
         assert status, f"no response to {path}: {reply}"
         return status[1] != "12"

@@ -15,13 +15,23 @@ def test_kube_apiserver_moves_without_a_restart_or_a_new_list(work, pki):
     balancer = Link([member.port for member in etcd])
     tls, token, port = pki.issue("apiserver"), secrets.token_hex(16), free_port()
     (work / "tokens").write_text(f"{token},admin,1,system:masters\n")
-    apiserver = Process(work / "apiserver.log", programs.go_program("kubernetes", "kube-apiserver"),
-                        f"--etcd-servers=http://{balancer.address}", "--etcd-compaction-interval=10s",
-                        "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", f"--secure-port={port}",
-                        "--endpoint-reconciler-type=none", f"--tls-cert-file={tls.cert}", f"--tls-private-key-file={tls.key}",
-                        f"--token-auth-file={work / 'tokens'}", f"--service-account-key-file={tls.cert}",
-                        f"--service-account-signing-key-file={tls.key}", "--service-account-issuer=test",
-                        "--service-cluster-ip-range=10.0.0.0/24").spawn()
+    apiserver = Process(
+        work / "apiserver.log",
+        programs.go_program("kubernetes", "kube-apiserver"),
+        f"--etcd-servers=http://{balancer.address}",
+        "--etcd-compaction-interval=10s",
+        "--bind-address=127.0.0.1",
+        "--advertise-address=127.0.0.1",
+        f"--secure-port={port}",
+        "--endpoint-reconciler-type=none",
+        f"--tls-cert-file={tls.cert}",
+        f"--tls-private-key-file={tls.key}",
+        f"--token-auth-file={work / 'tokens'}",
+        f"--service-account-key-file={tls.cert}",
+        f"--service-account-signing-key-file={tls.key}",
+        "--service-account-issuer=test",
+        "--service-cluster-ip-range=10.0.0.0/24",
+    ).spawn()
     url, context = f"https://127.0.0.1:{port}", tls.context()
 
     def call(method, path, body=None):
@@ -35,8 +45,16 @@ def test_kube_apiserver_moves_without_a_restart_or_a_new_list(work, pki):
 
     apiserver.wait_until("kube-apiserver", lambda: call("GET", "/readyz"))
     start = call("GET", CONFIG_MAPS).json()["metadata"]["resourceVersion"]
-    watch = Process(work / "watch.log", "curl", "-sSN", "--cacert", tls.ca, "-H", f"Authorization: Bearer {token}",
-                    f"{url}{CONFIG_MAPS}?watch=true&resourceVersion={start}").spawn()
+    watch = Process(
+        work / "watch.log",
+        "curl",
+        "-sSN",
+        "--cacert",
+        tls.ca,
+        "-H",
+        f"Authorization: Bearer {token}",
+        f"{url}{CONFIG_MAPS}?watch=true&resourceVersion={start}",
+    ).spawn()
     pair = Pair(etcd, fairlead)
     with writing(create) as acknowledged:
         pair.replicate()

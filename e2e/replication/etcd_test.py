@@ -40,10 +40,16 @@ def test_migration_under_load_with_tls_and_auth(work, pki, version):
         etcd.ctl(root, *command.split())
     (work / "both.crt").write_text(old.ca.read_text() + new.ca.read_text())
     balancer = Link([member.port for member in etcd])
-    client = [programs.FAIRLEADCTL, root, f"--cacert={work / 'both.crt'}", *new.client_flags()[1:],
-              f"--endpoints=https://{balancer.address}"]
-    pair = Pair(etcd, fairlead, f"--from-cacert={old.ca}", f"--from-user=root:{password}",
-                *("--to" + flag[1:] for flag in new.client_flags()))
+    client = [
+        programs.FAIRLEADCTL,
+        root,
+        f"--cacert={work / 'both.crt'}",
+        *new.client_flags()[1:],
+        f"--endpoints=https://{balancer.address}",
+    ]
+    pair = Pair(
+        etcd, fairlead, f"--from-cacert={old.ca}", f"--from-user=root:{password}", *("--to" + flag[1:] for flag in new.client_flags())
+    )
 
     def put(number):
         cluster = etcd if etcd.running() else fairlead
@@ -143,9 +149,18 @@ def test_a_restored_etcd_needs_a_new_standby(pair, work):
     replicator = pair.replicate()
     member.kill()
     member.data = work / "restored"
-    run(programs.etcd("etcdutl"), "snapshot", "restore", work / "old.db", f"--data-dir={member.data}", f"--name={member.name}",
-        f"--initial-cluster={member.initial_cluster}", f"--initial-advertise-peer-urls={member.peer_url}",
-        "--bump-revision=1000", "--mark-compacted")
+    run(
+        programs.etcd("etcdutl"),
+        "snapshot",
+        "restore",
+        work / "old.db",
+        f"--data-dir={member.data}",
+        f"--name={member.name}",
+        f"--initial-cluster={member.initial_cluster}",
+        f"--initial-advertise-peer-urls={member.peer_url}",
+        "--bump-revision=1000",
+        "--mark-compacted",
+    )
     member.start()
     assert replicator.wait() == 1 and replicator.lines("restored or replaced")
     assert read(pair.target)["kvs"][0]["value"] == b64("second")

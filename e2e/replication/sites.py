@@ -46,9 +46,14 @@ class Pair:
         def condition() -> bool:
             elapsed = time.monotonic() - now
             samples = [member.metrics() for member in self.target.running()]
-            return all(role_in(m) == "standby" and not m["fairlead_replication_seeding"]
-                       and m["fairlead_replication_lag_seconds"] < elapsed - 0.1
-                       and m["etcd_debugging_mvcc_current_revision"] >= revision for m in samples)
+            return all(
+                role_in(m) == "standby"
+                and not m["fairlead_replication_seeding"]
+                and m["fairlead_replication_lag_seconds"] < elapsed - 0.1
+                and m["etcd_debugging_mvcc_current_revision"] >= revision
+                for m in samples
+            )
+
         revision = max(member.metrics()["etcd_debugging_mvcc_current_revision"] for member in self.source.running())
         return condition
 

@@ -167,8 +167,15 @@ def test_a_restored_source_is_rejected(pair, work, how):
     member.ctl("snapshot", "save", work / "old.db")
     member.stop()
     shutil.copytree(member.data, work / "directory")
-    fairleadctl("snapshot", "restore", work / "old.db", f"--data-dir={work / 'snapshot'}", f"--name={member.name}",
-                f"--initial-cluster={member.initial_cluster}", f"--initial-advertise-peer-urls={member.peer_url}")
+    fairleadctl(
+        "snapshot",
+        "restore",
+        work / "old.db",
+        f"--data-dir={work / 'snapshot'}",
+        f"--name={member.name}",
+        f"--initial-cluster={member.initial_cluster}",
+        f"--initial-advertise-peer-urls={member.peer_url}",
+    )
     member.start().put("key", "only on the standby")
     pair.assert_equal()
     before = read(pair.target)["kvs"]
@@ -293,8 +300,13 @@ def test_a_response_without_a_status_is_retried(work):
     """etcd can send such a response while it shuts down."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(60)
-        command = Process(work / "promote.log", programs.FAIRLEADCTL, "promote", "--command-timeout=60s",
-                          f"--endpoints=127.0.0.1:{listener.getsockname()[1]}").spawn()
+        command = Process(
+            work / "promote.log",
+            programs.FAIRLEADCTL,
+            "promote",
+            "--command-timeout=60s",
+            f"--endpoints=127.0.0.1:{listener.getsockname()[1]}",
+        ).spawn()
         with listener.accept()[0] as connection, connection.makefile("rb") as frames:
             frames.read(24)  # the preface
             connection.sendall(b"\0\0\0\4\0\0\0\0\0")  # SETTINGS

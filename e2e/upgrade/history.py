@@ -16,6 +16,7 @@ UNKNOWN = -1
 @dataclasses.dataclass(frozen=True)
 class Event:
     """A change as a watcher sees it."""
+
     revision: int
     key: str
     value: str | None  # None for a deletion.

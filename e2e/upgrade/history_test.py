@@ -1,4 +1,5 @@
 """Tests that the history checker finds each kind of violation and accepts a valid history."""
+
 import pytest
 from history import UNKNOWN, Event, Read, Record, Write, check
 
@@ -62,7 +63,13 @@ def test_a_write_before_one_that_had_ended(record):
 
 
 def test_a_watch_that_misses_repeats_or_reorders_events(record):
-    for events in (HISTORY[:-1], HISTORY[1:], [*HISTORY, HISTORY[-1]], [HISTORY[1], HISTORY[0], *HISTORY[2:]],
-                   [*HISTORY[:3], Event(5, "a", None, 2)], []):
+    for events in (
+        HISTORY[:-1],
+        HISTORY[1:],
+        [*HISTORY, HISTORY[-1]],
+        [HISTORY[1], HISTORY[0], *HISTORY[2:]],
+        [*HISTORY[:3], Event(5, "a", None, 2)],
+        [],
+    ):
         record.watches = {"m1": events}
         expect(record, "watch m1")

@@ -29,8 +29,12 @@ def summary(encoded: str) -> str:
 def event_of(message: Json) -> Event:
     kv = message["kv"]
     deleted = message.get("type") == "DELETE"
-    return Event(int(kv["mod_revision"]), unb64(kv["key"]), None if deleted else summary(kv.get("value", "")),
-                 int(message.get("prev_kv", {}).get("mod_revision", 0)))
+    return Event(
+        int(kv["mod_revision"]),
+        unb64(kv["key"]),
+        None if deleted else summary(kv.get("value", "")),
+        int(message.get("prev_kv", {}).get("mod_revision", 0)),
+    )
 
 
 def watch(url: str, begin: int) -> Iterator[list[Event]]:
@@ -81,7 +85,7 @@ class Load:
     def _write(self, writer: int) -> None:
         """Writes unique values to this writer's keys. Occasionally writes two keys at once or deletes one."""
         rng = random.Random(writer)
-        own = self.keys[writer * 4:writer * 4 + 4]
+        own = self.keys[writer * 4 : writer * 4 + 4]
         for number in itertools.count():
             if self._stopping.wait(PAUSE):
                 return
@@ -161,7 +165,9 @@ class Load:
             thread.join()
         history = whole_history(self.urls[0])
         last = history[-1].revision
-        wait_for("the watchers to see the last event",
-                 lambda: all(events and events[-1].revision >= last for events in self.record.watches.values()))
+        wait_for(
+            "the watchers to see the last event",
+            lambda: all(events and events[-1].revision >= last for events in self.record.watches.values()),
+        )
         self._watched.set()
         return history

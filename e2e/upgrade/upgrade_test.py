@@ -1,4 +1,5 @@
 """Upgrades three members of each earlier release one by one under load, with downgrades before the feature level rises."""
+
 import re
 import time
 
@@ -9,8 +10,18 @@ from load import LEASE_SECONDS, Load
 
 NEW = programs.FAIRLEAD
 # Long timeouts keep the leader stable on a busy machine. The log is short, so that a lagging member needs a snapshot.
-FLAGS = ("--heartbeat-interval", "200", "--election-timeout", "2000", "--fairlead-checkpoint-tail", "1MiB",
-         "--snapshot-catchup-entries", "200", "--fairlead-log-segment", "1MiB")
+FLAGS = (
+    "--heartbeat-interval",
+    "200",
+    "--election-timeout",
+    "2000",
+    "--fairlead-checkpoint-tail",
+    "1MiB",
+    "--snapshot-catchup-entries",
+    "200",
+    "--fairlead-log-segment",
+    "1MiB",
+)
 
 
 def replace(member, program, kill=False):
@@ -28,6 +39,7 @@ def move_leader(cluster, target):
             return True
         cluster.leader().call("maintenance/transfer-leadership", {"targetID": target.status()["header"]["member_id"]})
         return False
+
     wait_for(f"{target.name} to become the leader", is_leader)
 
 

@@ -1,4 +1,5 @@
 """Runs each v2 suite on Fairlead or, with --reference, on etcd. A test file names its suite in SUITE."""
+
 import re
 import tempfile
 from pathlib import Path

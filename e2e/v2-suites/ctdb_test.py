@@ -1,6 +1,7 @@
 """Runs Samba's ctdb_etcd_lock ($CTDB_LOCK) as CTDB's daemon would. At most one node may hold the cluster lock.
 
 The helper prints 0 while it holds the lock, 1 if another does, and 3 for an error."""
+
 import os
 import re
 import secrets
@@ -33,8 +34,19 @@ class Nodes:
         port = (member or self.cluster[number % len(self.cluster)]).port
         settings = {"host": "127.0.0.1", "port": port, "lock_ttl": ONE_HOUR, "lock_refresh": ONE_HOUR} | settings
         (base / "etcd").write_text("".join(f"{name} = {value}\n" for name, value in settings.items()))
-        return Process(base / "helper.log", sys.executable, os.environ["CTDB_LOCK"], "-vv", stdout=subprocess.PIPE, text=True,
-                       env={"CTDB_BASE": base, "PATH": f"{base}:{os.environ['PATH']}"}).spawn().popen
+        return (
+            Process(
+                base / "helper.log",
+                sys.executable,
+                os.environ["CTDB_LOCK"],
+                "-vv",
+                stdout=subprocess.PIPE,
+                text=True,
+                env={"CTDB_BASE": base, "PATH": f"{base}:{os.environ['PATH']}"},
+            )
+            .spawn()
+            .popen
+        )
 
     def holder(self, number, **settings):
         helper = self.node(number, **settings)
@@ -108,8 +120,15 @@ class TestWithUsers:
     def test_needs_its_password(self, ctl, nodes):
         # The helper would parse an all-digit password as a number.
         root, password = f"root:{secrets.token_hex(8)}", "p" + secrets.token_hex(8)
-        for command in (f"user add {root}", f"user add samba:{password}", "role add locks", "role grant --path /_locks/* --rw locks",
-                        "user grant --roles locks samba", "auth enable", f"-u {root} role remove guest"):
+        for command in (
+            f"user add {root}",
+            f"user add samba:{password}",
+            "role add locks",
+            "role grant --path /_locks/* --rw locks",
+            "user grant --roles locks samba",
+            "auth enable",
+            f"-u {root} role remove guest",
+        ):
             ctl(*command.split())
         assert nodes.outcome(0) == ERROR
         assert nodes.outcome(0, username="samba", password=password + "x") == ERROR

@@ -1,4 +1,5 @@
 """Runs the v2 tests of etcd 3.4's package tests/e2e. $ETCD34_TESTS is the directory of the compiled test programs."""
+
 import os
 import re
 

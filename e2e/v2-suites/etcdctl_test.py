@@ -1,6 +1,7 @@
 """Tests the commands of etcdctl 3.5 with ETCDCTL_API=2. The expected output is that of etcd 3.5.
 
 `backup` reads a data directory instead of contacting a server, and is covered by etcd 3.4's tests."""
+
 import re
 import secrets
 
@@ -34,9 +35,11 @@ class TestKeys:
 
     def test_formats(self, ctl):
         first = ctl.index_of("set /format one")
-        ctl.prints("-o extended set /format two",
-                  f"Key: /format\nCreated-Index: {first + 1}\nModified-Index: {first + 1}\nPrevNode.Value: one\nTTL: 0\n"
-                  f"Index: {first + 1}\n\ntwo")
+        ctl.prints(
+            "-o extended set /format two",
+            f"Key: /format\nCreated-Index: {first + 1}\nModified-Index: {first + 1}\nPrevNode.Value: one\nTTL: 0\n"
+            f"Index: {first + 1}\n\ntwo",
+        )
         node = {"key": "/format", "value": "two", "nodes": None, "createdIndex": first + 1, "modifiedIndex": first + 1}
         assert ctl.reply("get /format") == {"action": "get", "node": node, "prevNode": None}
 
@@ -123,12 +126,22 @@ class TestKeys:
         ctl.prints("mk /forever/b/c four", "four")
         ctl.prints("rm /forever/a", "PrevNode.Value: two")
         assert "".join(watch.stdout.readline() for _ in range(6)) == (
-            "[set] /forever/a\ntwo\n[create] /forever/b/c\nfour\n[delete] /forever/a\nPrevNode.Value: two\n")
+            "[set] /forever/a\ntwo\n[create] /forever/b/c\nfour\n[delete] /forever/a\nPrevNode.Value: two\n"
+        )
 
     def test_exec_watch(self, ctl):
         index = ctl.index_of("mkdir /exec")
-        watch = ctl.start("exec-watch", "--recursive", "--after-index", str(index), "/exec", "--", "sh", "-c",
-                               "echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX")
+        watch = ctl.start(
+            "exec-watch",
+            "--recursive",
+            "--after-index",
+            str(index),
+            "/exec",
+            "--",
+            "sh",
+            "-c",
+            "echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX",
+        )
         ctl.prints("set /exec/a one", "one")
         assert watch.stdout.readline() == f"set /exec/a one {index + 1}\n"
 
@@ -178,7 +191,8 @@ class TestMembers:
         listed = ctl("member", "list")
         assert listed.count("isLeader=true") == 1
         assert re.sub(r" isLeader=\w+", "", listed) == (
-            "\n".join(f"{ids[m.name]}: name={m.name} peerURLs={m.peer_url} clientURLs={m.url}" for m in by_id))
+            "\n".join(f"{ids[m.name]}: name={m.name} peerURLs={m.peer_url} clientURLs={m.url}" for m in by_id)
+        )
         healthy = "".join(f"member {ids[m.name]} is healthy: got healthy result from {m.url}\n" for m in by_id) + "cluster is healthy"
         ctl.prints("cluster-health", healthy)
 
@@ -197,8 +211,11 @@ class TestGrowth:
         first, new = cluster[0], cluster.new_member("new")
         ctl.prints("set /before one", "one")
         added = ctl("member", "add", "new", new.peer_url)
-        new_id, initial = re.fullmatch(r'Added member named new with ID (\w+) to cluster\n\nETCD_NAME="new"\n'
-                                       r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"', added).groups()
+        new_id, initial = re.fullmatch(
+            r'Added member named new with ID (\w+) to cluster\n\nETCD_NAME="new"\n'
+            r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"',
+            added,
+        ).groups()
         assert sorted(initial.split(",")) == sorted([f"m0={first.peer_url}", f"new={new.peer_url}"])
         new.initial_cluster = initial
         new.spawn("--initial-cluster-state=existing")

@@ -1,4 +1,5 @@
 """Runs the integration tests of python-etcd, one class at a time."""
+
 import collections
 import importlib
 import sys
@@ -32,5 +33,6 @@ def test_listed_tests_exist(server):
 
 @pytest.mark.parametrize("module, unit", TESTS, ids=[unit for _, unit in TESTS])
 def test_class(external, module, unit):
-    external.check(unit, TESTS[module, unit], [sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider", "-rp", "--pyargs",
-                                               f"{module}::{unit}"])
+    external.check(
+        unit, TESTS[module, unit], [sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider", "-rp", "--pyargs", f"{module}::{unit}"]
+    )

@@ -1,4 +1,5 @@
 """Runs other projects' v2 tests in isolation, and compares the results with the expected failures in e2e/v2-suites/plan.md."""
+
 import contextlib
 import fcntl
 import os
@@ -22,8 +23,12 @@ ISOLATE = ["unshare", "--net", "--pid", "--kill-child", "sh", "-c", 'ip link set
 
 def listed_tests(suite: str, server: str) -> set[str]:
     """Returns the tests that are documented to fail on this server."""
-    return {test for name, tests, servers in EXCEPTION.findall((ROOT / "e2e/v2-suites/plan.md").read_text())
-            if name == suite and server in servers.split(", ") for test in re.findall(r"`([^`]+)`", tests)}
+    return {
+        test
+        for name, tests, servers in EXCEPTION.findall((ROOT / "e2e/v2-suites/plan.md").read_text())
+        if name == suite and server in servers.split(", ")
+        for test in re.findall(r"`([^`]+)`", tests)
+    }
 
 
 def write_script(path: Path, body: str) -> Path:

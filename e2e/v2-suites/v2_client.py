@@ -1,4 +1,5 @@
 """Runs etcdctl 3.5 with the v2 API, and inspects a cluster through that API."""
+
 import json
 import re
 import shlex
@@ -29,8 +30,17 @@ def kill_leader(cluster: Cluster, leader: Member) -> None:
 class Etcdctl:
     def __init__(self, work: Path, endpoints: str) -> None:
         self.log = work / "etcdctl.log"
-        self.command = ["env", "ETCDCTL_API=2", programs.etcd("etcdctl", "3.5"), "--endpoints", endpoints,
-                        "--timeout", "60s", "--total-timeout", "120s"]  # the machine may be busy
+        self.command = [
+            "env",
+            "ETCDCTL_API=2",
+            programs.etcd("etcdctl", "3.5"),
+            "--endpoints",
+            endpoints,
+            "--timeout",
+            "60s",
+            "--total-timeout",
+            "120s",
+        ]  # the machine may be busy
 
     def start(self, *words: str) -> subprocess.Popen[str]:
         return Process(self.log, *self.command, *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).spawn().popen

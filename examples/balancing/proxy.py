@@ -6,6 +6,7 @@ connections never wait for the store, and the proxy keeps working while the stor
 
 The usual mistake is to trust the list. A dead instance is listed until its lease expires, so the proxy tries the next.
 """
+
 import asyncio
 import collections
 import contextlib

@@ -7,6 +7,7 @@ the key again: that is an event, and all watchers drop their copies. To change a
 A watch invalidates the local copies, so it starts before the first get, and all copies are dropped if it fails.
 A copy can be stale while an event is in transit. This example does not limit the number of copies.
 """
+
 import asyncio
 import contextlib
 import os

@@ -8,6 +8,7 @@ One prefix watch covers both keys. The confirmation key has a lease that is neve
 timeout. The usual mistake is to rely only on events, which misses a cancellation before the watch or during a
 disconnect. Here an event only triggers another read. This example does not resume a pipeline after a crash.
 """
+
 import asyncio
 import contextlib
 import os

@@ -6,6 +6,7 @@ two hosts one subnet; and a new subnet after each restart, while the containers 
 The TTL is one day, so the lease survives a reboot or an outage of the store. If the lease cannot be renewed in time,
 the program exits, because another host may acquire the subnet.
 """
+
 import asyncio
 import ipaddress
 import os

@@ -7,6 +7,7 @@ The order matters: listen, then register; deregister, then stop. The key and val
 The usual mistake is to register once. The lease can expire during a long pause or a network fault, and a heartbeat then
 returns a TTL of 0 instead of an error. The instance must register again, or it would keep running unregistered.
 """
+
 import asyncio
 import contextlib
 import json

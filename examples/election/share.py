@@ -7,6 +7,7 @@ store, so a new leader can resume. Parts of a failed member are reassigned. The 
 The usual mistake is to check for leadership and then write: the lease can expire in between. Here each write is a
 transaction that succeeds only if the writer's key is unchanged. While that key exists, no older one can appear.
 """
+
 import asyncio
 import os
 import sys
@@ -20,8 +21,10 @@ TTL = int(os.environ.get("TTL", "60"))
 
 def plan(state: dict[str, str], name: str) -> dict[str, str]:
     """Returns the writes that this member must make. `state` is ordered by create revision."""
-    members, parts, owners, counts = ({key.removeprefix(folder): value for key, value in state.items() if key.startswith(folder)}
-                                      for folder in ("members/", "parts/", "owners/", "counts/"))
+    members, parts, owners, counts = (
+        {key.removeprefix(folder): value for key, value in state.items() if key.startswith(folder)}
+        for folder in ("members/", "parts/", "owners/", "counts/")
+    )
     names, todo = list(members), [part for part in parts if part not in counts][:100]  # A transaction holds 128 puts.
     writes = {f"counts/{part}": str(len(parts[part].split())) for part in todo if owners.get(part) == name}
     if names[0] == name:

@@ -11,6 +11,7 @@ Plain structs of settings or counters are exempt if all their members are public
 
 Prints one line per finding, and exits with code 1 if there are any.
 """
+
 import dataclasses
 import pathlib
 import re
@@ -27,7 +28,8 @@ NODE_CLASS = ("fairlead", "node", "Node")
 # Matches comments, preprocessor lines and literals. Numbers are included because 1'000 contains a quote.
 NOT_CODE = re.compile(
     r"""//[^\n]*|/\*.*?\*/|^[ \t]*\#(?:\\\n|[^\n])*|\bR"([^(\s]*)\(.*?\)\1"|"(?:\\.|[^"\\])*"|\b\d[\w']*|'(?:\\.|[^'\\])*'""",
-    re.DOTALL | re.MULTILINE)
+    re.DOTALL | re.MULTILINE,
+)
 OPERATOR = re.compile(r"\boperator\b\s*(?:\(\))?[^(;]*")
 ACCESS = re.compile(r"\b(public|protected|private)\s*:(?!:)")
 DECORATION = re.compile(r"\b(?:alignas|decltype|__attribute__)\s*\(\)|\btemplate\b|\[\]")
@@ -63,7 +65,7 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
         mark = match.group()
         if mark in "([{":
             if depth == 0:
-                text, start = text + code[start:match.end()], match.end()
+                text, start = text + code[start : match.end()], match.end()
             depth += 1
             continue
         if mark != ";":
@@ -71,8 +73,8 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
         if depth > 0:
             continue
         if mark == "}" and "}" not in text:
-            body = code[start:match.start()]
-        text += code[start:match.start()] if mark == ";" else mark
+            body = code[start : match.start()]
+        text += code[start : match.start()] if mark == ";" else mark
         start = match.end()
         if mark == ";" or (mark == "}" and ends_with_brace(text, code[start:])):
             yield simplify(text), body
@@ -121,7 +123,7 @@ class Classes:
             if not text or NO_DATA.match(text):
                 continue
             if match := FUNCTION.match(text):
-                one.plain &= text[match.end():].startswith(" const")
+                one.plain &= text[match.end() :].startswith(" const")
             else:
                 one.data_members += text.count(",") + 1
 

@@ -1,4 +1,5 @@
 """Tests of classes.py."""
+
 from classes import Classes, check
 
 
@@ -39,12 +40,14 @@ def test_only_plain_structs_are_exempt():
 
 
 def test_file_limit():
-    files = {"a.h": "namespace x::y { class A { class B; }; }",
-             "1.cc": "namespace x { namespace y { A::A() : a{1} {} } }",
-             "2.cc": "namespace x::y { A::~A() = default; }",
-             "3.cc": "std::vector<int> x::y::A::f() const { return {}; }",
-             "user.cc": "namespace x::y { int i = A::f(); A::B g() { return A::f(); } void A::B::h() {} }",
-             "namesake.cc": "namespace z { void A::f() {} }"}
+    files = {
+        "a.h": "namespace x::y { class A { class B; }; }",
+        "1.cc": "namespace x { namespace y { A::A() : a{1} {} } }",
+        "2.cc": "namespace x::y { A::~A() = default; }",
+        "3.cc": "std::vector<int> x::y::A::f() const { return {}; }",
+        "user.cc": "namespace x::y { int i = A::f(); A::B g() { return A::f(); } void A::B::h() {} }",
+        "namesake.cc": "namespace z { void A::f() {} }",
+    }
     assert findings(files) == []
     files["4.cc"] = "namespace x::y { bool A::operator==(const A&) const { return true; } }"
     assert findings(files) == ["a.h: A spans 5 files, more than 4: 1.cc, 2.cc, 3.cc, 4.cc, a.h"]
@@ -52,13 +55,17 @@ def test_file_limit():
 
 def test_node_header_is_restricted():
     include = '#include "server/node/node.h"\n'
-    found = findings({"server/node/README.md": "`node` `start` `lessor`",
-                      "server/node/node.h": "namespace fairlead::node { class Node {}; }",
-                      "server/node/node.cc": include,
-                      "server/node/start.cc": include + "namespace fairlead::node { void Node::start() {} }",
-                      "server/node/cluster_for_test.h": include,
-                      "server/node/lessor.cc": include,
-                      "ctl/a.cc": include})
+    found = findings(
+        {
+            "server/node/README.md": "`node` `start` `lessor`",
+            "server/node/node.h": "namespace fairlead::node { class Node {}; }",
+            "server/node/node.cc": include,
+            "server/node/start.cc": include + "namespace fairlead::node { void Node::start() {} }",
+            "server/node/cluster_for_test.h": include,
+            "server/node/lessor.cc": include,
+            "ctl/a.cc": include,
+        }
+    )
     assert [line.split(":")[0] for line in found] == ["server/node/lessor.cc"]
 
 

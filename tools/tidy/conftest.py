@@ -1,4 +1,5 @@
 """A temporary git repository for the tests of the checks."""
+
 import pathlib
 
 import new_files

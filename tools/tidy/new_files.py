@@ -5,6 +5,7 @@ ruff and mypy must be installed for this interpreter (./dev tidy provides them).
 exit code is 1 if there are findings. Passing clang-tidy results are stored in --cache under a hash of their inputs, so repeated runs
 are fast, even in another clone.
 """
+
 import argparse
 import concurrent.futures
 import hashlib
@@ -87,8 +88,13 @@ def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs:
         stamp = clean.stamp(name)
         if stamp.exists():
             return ""
-        run = subprocess.run([program, "-p", str(build), "--quiet", f"--header-filter={header_filter}",
-                              "--extra-arg=-Wno-everything", name], cwd=ROOT, capture_output=True, text=True, check=False)
+        run = subprocess.run(
+            [program, "-p", str(build), "--quiet", f"--header-filter={header_filter}", "--extra-arg=-Wno-everything", name],
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         if run.returncode == 0:
             stamp.touch()
             return ""
@@ -99,8 +105,25 @@ def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs:
 
 
 def ruff(files: list[str]) -> list[str]:
-    run = subprocess.run([sys.executable, "-m", "ruff", "check", "--config", str(HERE / "ruff.toml"), "--no-cache", "--quiet",
-                          "--output-format", "concise", *files], cwd=ROOT, capture_output=True, text=True, check=False)
+    run = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "ruff",
+            "check",
+            "--config",
+            str(HERE / "ruff.toml"),
+            "--no-cache",
+            "--quiet",
+            "--output-format",
+            "concise",
+            *files,
+        ],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     return [] if run.returncode == 0 else [(run.stdout + run.stderr).strip()]
 
 
@@ -114,9 +137,24 @@ def mypy(files: list[str], build: pathlib.Path) -> list[str]:
     for folder in sorted({os.path.dirname(name) for name in files}):
         here = [name for name in files if os.path.dirname(name) == folder]
         modules = os.pathsep.join(str(ROOT / path) for path in dict.fromkeys(["e2e/lib", "e2e/interop", folder]))
-        run = subprocess.run([sys.executable, "-m", "mypy", "--config-file", str(HERE / "mypy.ini"),
-                              "--cache-dir", str(build / "tidy/mypy"), "--no-error-summary", *here],
-                             cwd=ROOT, capture_output=True, text=True, check=False, env={**os.environ, "MYPYPATH": modules})
+        run = subprocess.run(
+            [
+                sys.executable,
+                "-m",
+                "mypy",
+                "--config-file",
+                str(HERE / "mypy.ini"),
+                "--cache-dir",
+                str(build / "tidy/mypy"),
+                "--no-error-summary",
+                *here,
+            ],
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            check=False,
+            env={**os.environ, "MYPYPATH": modules},
+        )
         if run.returncode != 0:
             findings.append((run.stdout + run.stderr).strip())
     return findings

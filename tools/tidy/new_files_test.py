@@ -1,4 +1,5 @@
 """Tests the file selection and the result cache of new_files.py."""
+
 import new_files
 import pytest
 
@@ -53,6 +54,7 @@ def test_cache_key_covers_all_inputs(repo):
 
     def stamp(rules=b"rules"):
         return new_files.LintCache(repo.root, repo.root / "build/tidy", rules).stamp("a.cc")
+
     before = stamp()
     assert before == stamp()
     assert before != stamp(b"other rules")

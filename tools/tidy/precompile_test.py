@@ -1,4 +1,5 @@
 """Tests that ccache shares a precompiled header between checkouts only if the header is identical."""
+
 import os
 import pathlib
 import subprocess

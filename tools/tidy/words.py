@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Reports words that etcd's and Kubernetes' users would not search for, in all lines of new files and in new lines of old files."""
+
 import pathlib
 import re
 import subprocess

@@ -1,4 +1,5 @@
 """Tests of words.py."""
+
 import words
 
 

@@ -1,4 +1,5 @@
 """Lets these tests import the helper modules of other suites."""
+
 import sys
 
 from harness import ROOT

@@ -91,7 +91,7 @@ def columns(here):
     head, row = here("get", "flc").splitlines()
     names = list(re.finditer(r"\S+(?: \S+)?", head))
     ends = [name.start() for name in names[1:]] + [None]
-    return {name[0]: row[name.start():end].strip() for name, end in zip(names, ends, strict=True)}
+    return {name[0]: row[name.start() : end].strip() for name, end in zip(names, ends, strict=True)}
 
 
 def works(here):
@@ -103,10 +103,24 @@ def works(here):
         members = json.loads(here("exec", "svc/demo-client", "--", "etcdctl", "endpoint", "status", "--cluster", "-w", "json"))
         leaders = [one for one in members if one["Status"].get("leader") == one["Status"]["header"]["member_id"]]
         shown = columns(here)
-        return len(members) == 3 and shown["DB SIZE"] and any(shown == shown | {
-            "NAME": "demo", "DESIRED": "3", "READY": "3", "STATUS": "AllMembersHealthy", "QUORUM": "3/3 (needs 2)",
-            "LEADER": urllib.parse.urlparse(one["Endpoint"]).hostname.split(".")[0], "VERSION": program_version(),
-        } for one in leaders)
+        return (
+            len(members) == 3
+            and shown["DB SIZE"]
+            and any(
+                shown
+                == shown
+                | {
+                    "NAME": "demo",
+                    "DESIRED": "3",
+                    "READY": "3",
+                    "STATUS": "AllMembersHealthy",
+                    "QUORUM": "3/3 (needs 2)",
+                    "LEADER": urllib.parse.urlparse(one["Endpoint"]).hostname.split(".")[0],
+                    "VERSION": program_version(),
+                }
+                for one in leaders
+            )
+        )
 
     try:
         wait_for("the columns to match the members' status", columns_match)
@@ -204,8 +218,9 @@ def scrape(work, targets):
     """Asserts that Prometheus gets every metric of etcd's alert rules and dashboard from every member."""
     wanted = etcds_metrics() - EXTENSIVE
     assert "etcd_server_has_leader" in wanted
-    prometheus = Prometheus(work, {"scrape_configs": [
-        {"job_name": "etcd", "scrape_interval": "5s", "static_configs": [{"targets": targets}]}]})
+    prometheus = Prometheus(
+        work, {"scrape_configs": [{"job_name": "etcd", "scrape_interval": "5s", "static_configs": [{"targets": targets}]}]}
+    )
 
     def lacking():
         series = prometheus.query('count by (__name__, instance) ({job="etcd"})')
@@ -222,6 +237,7 @@ def scrape(work, targets):
 
 def without_quorum(cluster, targets):
     """A member without a quorum is live, but neither ready nor healthy."""
+
     def status(path):
         return request("GET", f"http://{targets[alone]}/{path}", timeout=60).status
 
