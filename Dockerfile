@@ -3,7 +3,7 @@
 #   docker build --target server   -t fairlead .
 #   docker build --target operator -t fairlead-operator .
 # Add --build-arg FAIRLEAD_COMMIT=$(git rev-parse --short=12 HEAD) to set the commit that --version prints.
-# e2e/image/rootfs.py selects their files. They run as user 65532, also with a read-only root file system.
+# packaging/image/rootfs.py selects their files. They run as user 65532, also with a read-only root file system.
 
 ARG DEBIAN_SUITE=bookworm
 FROM debian:${DEBIAN_SUITE}-slim AS build
@@ -13,7 +13,7 @@ RUN /src/dev setup --build
 COPY . /src
 WORKDIR /src
 ARG FAIRLEAD_COMMIT
-RUN CI=true ./dev build fairlead fairleadctl && python3 e2e/image/rootfs.py server build/bin /rootfs/server
+RUN CI=true ./dev build fairlead fairleadctl && python3 packaging/image/rootfs.py server build/bin /rootfs/server
 
 FROM scratch AS server
 COPY --from=build /rootfs/server /
@@ -30,7 +30,7 @@ ENTRYPOINT ["fairlead"]
 
 FROM build AS build-operator
 ARG FAIRLEAD_COMMIT
-RUN CI=true ./dev build fairlead-operator && python3 e2e/image/rootfs.py operator build/bin /rootfs/operator
+RUN CI=true ./dev build fairlead-operator && python3 packaging/image/rootfs.py operator build/bin /rootfs/operator
 
 FROM scratch AS operator
 COPY --from=build-operator /rootfs/operator /

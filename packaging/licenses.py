@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "e2e/image"))
+sys.path.append(str(Path(__file__).resolve().parent / "image"))
 from packages import Package, copy_licenses, fields, owners, source_of
 
 # The kernel's headers have only constants and structures, and their security advisories concern the kernel.

@@ -16,7 +16,7 @@ import uuid
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "e2e/image"))
+sys.path.append(str(Path(__file__).resolve().parent / "image"))
 from archive import Image, content, read_images
 from packages import fields, source_of
 

@@ -25,7 +25,7 @@ fairlead_binary(small SOURCES src/main.cc src/code.cc)
 
 
 def create_project(tree):
-    for name in ("tools/dev", "cmake", "e2e/image", "e2e/lib", "e2e/quickstart"):
+    for name in ("tools/dev", "cmake", "packaging/image", "e2e/lib", "e2e/quickstart"):
         shutil.copytree(ROOT / name, tree / name)
     for name in ("dev", "CMakePresets.json", "pytest.ini", "conftest.py"):
         shutil.copy(ROOT / name, tree)

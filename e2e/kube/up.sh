@@ -109,8 +109,8 @@ pause_image() {
   local archive=$cache_dir/pause-1.tar folder
   if [ ! -f "$archive" ]; then
     folder=$(mktemp -d)
-    gcc -O2 -static -o "$folder/pause" "$root/e2e/image/pause.c"
-    python3 "$root/e2e/image/mkimage.py" --name localhost/pause:1 --root "$folder" --out "$archive" \
+    gcc -O2 -static -o "$folder/pause" "$root/e2e/kube/pause.c"
+    python3 "$root/packaging/image/mkimage.py" --name localhost/pause:1 --root "$folder" --out "$archive" \
       --user 65532 --entrypoint '["/pause"]'
     rm -rf "$folder"
   fi
@@ -121,7 +121,7 @@ coredns_image() {
   if [ ! -f "$archive" ]; then
     folder=$(mktemp -d)
     cp "$coredns_bin/coredns" "$folder/"
-    python3 "$root/e2e/image/mkimage.py" --name localhost/coredns:dev --root "$folder" --out "$archive" \
+    python3 "$root/packaging/image/mkimage.py" --name localhost/coredns:dev --root "$folder" --out "$archive" \
       --user 65532 --entrypoint '["/coredns"]'
     rm -rf "$folder"
   fi

@@ -28,7 +28,7 @@ def tree(module_work: pathlib.Path) -> Iterator[pathlib.Path]:
     """A partial copy of the checkout that USER can read but cannot build in."""
     tree = module_work
     tree.chmod(0o755)
-    for folder in ("tools/dev", "e2e/lib", "e2e/kube", "e2e/image", "manifests/samples"):
+    for folder in ("tools/dev", "e2e/lib", "e2e/kube", "packaging/image", "manifests/samples"):
         shutil.copytree(ROOT / folder, tree / folder)
     shutil.copy(ROOT / "dev", tree)
     (tree / "build/bin").mkdir(parents=True)

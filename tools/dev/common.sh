@@ -177,7 +177,7 @@ run_pytest() (
     case $1 in
       '') ;;
       -[kmn]) pytest_command+=("${@:1:2}") && { [ $# = 1 ] || shift; } ;;
-      -* | "$root"/* | e2e/* | bench/* | tools/*) pytest_command+=("$1") ;;
+      -* | "$root"/* | e2e/* | bench/* | packaging/* | tools/*) pytest_command+=("$1") ;;
       *) pytest_command+=("--name=$1") ;;
     esac
     shift

@@ -77,7 +77,7 @@ compare_images() {
   say "Comparing the Dockerfile's images with those from ./dev image"
   local name
   for name in fairlead fairlead-operator; do
-    if python3 "$root/e2e/image/compare.py" "$image_dir/$name.tar" "$image_dir/$name.dockerfile.tar" >"$log_dir/compare-$name.log"; then
+    if python3 "$root/packaging/image/compare.py" "$image_dir/$name.tar" "$image_dir/$name.dockerfile.tar" >"$log_dir/compare-$name.log"; then
       case_passed "$name: $(tail -n 1 "$log_dir/compare-$name.log")"
     else
       sed 's/^/   | /' "$log_dir/compare-$name.log" | sed -n 1,40p

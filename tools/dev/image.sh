@@ -2,8 +2,8 @@
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
-# shellcheck source=../image/settings.sh
-. "$root/e2e/image/settings.sh"
+# shellcheck source=../../packaging/image/settings.sh
+. "$root/packaging/image/settings.sh"
 
 image_dir=$root/build/images
 # ./dev package overrides these for the other architecture.
@@ -15,16 +15,16 @@ make_image() {
   shift 3
   archive=$image_dir/$(basename "$program").tar
   [ -x "$program" ] || fail "cannot build the $kind image: $program does not exist" "run ./dev build"
-  for input in "$program" "$bin_dir/fairleadctl" "$root"/e2e/image/* /var/lib/dpkg/status; do # The last one stands for the libraries.
+  for input in "$program" "$bin_dir/fairleadctl" "$root"/packaging/image/* /var/lib/dpkg/status; do # The last one stands for the libraries.
     [ "$archive" -nt "$input" ] || current=
   done
   if [ -n "$current" ]; then
     note "$name: $archive is up to date"
     return
   fi
-  python3 -B "$root/e2e/image/rootfs.py" "$kind" "$bin_dir" "$archive.root" "${rootfs_options[@]}" ||
+  python3 -B "$root/packaging/image/rootfs.py" "$kind" "$bin_dir" "$archive.root" "${rootfs_options[@]}" ||
     fail "cannot build the $kind image" "the reason is above"
-  python3 "$root/e2e/image/mkimage.py" --name "$name" --arch "$image_arch" --root "$archive.root" --out "$archive" "$@"
+  python3 "$root/packaging/image/mkimage.py" --name "$name" --arch "$image_arch" --root "$archive.root" --out "$archive" "$@"
   rm -rf "$archive.root"
   note "$name: $archive, $(($(stat -c %s "$archive") / 1048576)) MiB"
 }
@@ -52,7 +52,7 @@ write_images() {
 check_package_lists() {
   local code=0
   [ "$FAIRLEAD_TOOLCHAIN" = apt ] || return 0
-  run_pytest "IMAGE_DIR=$image_dir" "AS_INSTALLED=${1:-}" -s e2e/image >"$log_dir/image-packages.log" || code=$?
+  run_pytest "IMAGE_DIR=$image_dir" "AS_INSTALLED=${1:-}" -s packaging/image >"$log_dir/image-packages.log" || code=$?
   sed '/^   ok /d; /^$/d; / passed, /d; s/^/   | /' "$log_dir/image-packages.log"
   case_result $code "the images list the Debian packages that their libraries are from"
 }

@@ -110,7 +110,7 @@ make_packages() {
     images+=("$tree"/images/{fairlead,fairlead-operator}.tar)
   done
   say "The release in $package_dir"
-  python3 -B "$root/e2e/image/bundle.py" "$version" "${images[@]}" | gzip -n1 >"$package_dir/fairlead-$version-images.tar.gz"
+  python3 -B "$root/packaging/image/bundle.py" "$version" "${images[@]}" | gzip -n1 >"$package_dir/fairlead-$version-images.tar.gz"
   release_sbom >"$package_dir/fairlead-$version.cdx.json"
   (cd "$package_dir" && sha256sum -- fairlead* >SHA256SUMS && du -h --apparent-size -- * | sed 's/^/   /')
 }
