@@ -20,3 +20,19 @@ bootstrap_debian() {
     cp -r /etc/apt/apt.conf.d "$folder/etc/apt/"
   fi && chmod 755 "$folder" && tar -C "$folder" -cf "$debian_archive.new" . && rm -rf "$folder"
 }
+
+# systemd_image: sets systemd_root to a Debian 12 that can boot, with the tools that the manual expects on a server.
+systemd_packages=(ca-certificates curl dbus iproute2 jq libpam-systemd openssh-server openssl procps sudo systemd-sysv)
+systemd_image() {
+  debian_base_archive
+  systemd_root=$cache_dir/debian-systemd-$(sha256sum <<<"${systemd_packages[*]}" | cut -c 1-8)
+  once "$systemd_root" "Debian with systemd" install_systemd "$systemd_root.new"
+}
+install_systemd() {
+  mkdir "$1" && tar -C "$1" -xf "$debian_archive" && cp /etc/resolv.conf "$1/etc/" || return
+  printf '#!/bin/sh\nexit 101\n' >"$1/usr/sbin/policy-rc.d" && chmod 755 "$1/usr/sbin/policy-rc.d" || return
+  DEBIAN_FRONTEND=noninteractive chroot "$1" sh -ec 'apt-get -q update; apt-get -q -y install --no-install-recommends "$@"; apt-get clean' \
+    sh "${systemd_packages[@]}" || return
+  # The hosts have no route to a name server or a package mirror.
+  rm -rf "$1"/usr/sbin/policy-rc.d "$1"/var/lib/apt/lists/*_* && : >"$1/etc/resolv.conf" && : >"$1/etc/machine-id"
+}

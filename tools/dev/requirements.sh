@@ -31,7 +31,7 @@ declare -gA requirement_groups=(
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
   # The documented commands run ./dev image and ./dev package in a network namespace, where nothing can be installed.
-  [docs]="+clone @e2e @podman @package"
+  [docs]="+root +clone @e2e @podman @package debootstrap openssh-client systemd-container"
 )
 
 # requirements_of VERB [ARGUMENT...]. An unknown command has none, so its error appears before anything is installed.
