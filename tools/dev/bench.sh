@@ -50,23 +50,27 @@ bench_kubernetes() {
   bench_programs fairleadctl fairlead-bench
   go_programs etcd
   say "The Kubernetes workload"
-  ETCD_BIN=$(etcd_bin_dir) python3 -B "$root/bench/kubernetes.py" "$@" || code=$?
-  python3 -B "$root/bench/headline.py" --write # The main report and the README include its published targets.
+  ETCD_BIN=$(etcd_bin_dir) python3 -B "$root/bench/kubernetes/kubernetes.py" "$@" || code=$?
+  python3 -B "$root/bench/suite/headline.py" --write # The main report and the README include its published targets.
   return $code
 }
 
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
+  export PYTHONPATH=$root/bench/lib:$root/bench/suite:$root/bench/kubernetes:$root/bench/zookeeper
   if [ "${1:-}" = apiserver ]; then
     bench_apiserver "${@:2}"
     return
   fi
   if [ "${1:-}" = console ]; then
     [[ " $* " =~ \ (-h|--help)\  ]] || bench_programs fairleadctl fairlead-bench
-    exec /usr/bin/python3 -B "$root/bench/console.py" "${@:2}" # Debian's Python has Selenium.
+    exec /usr/bin/python3 -B "$root/bench/features/console.py" "${@:2}" # Debian's Python has Selenium.
   fi
   case " $* " in *" -h "* | *" --help "*)
-    case $1 in archive | kubernetes | replication | zookeeper) exec python3 -B "$root/bench/$1.py" --help ;; esac
+    case $1 in
+      archive | replication) exec python3 -B "$root/bench/features/$1.py" --help ;;
+      kubernetes | zookeeper) exec python3 -B "$root/bench/$1/$1.py" --help ;;
+    esac
     exec "$root/bench/run" --help
     ;;
   esac
@@ -77,23 +81,23 @@ verb_bench() {
   if [ "${1:-}" = backup ]; then
     bench_programs fairleadctl
     say "Backup and restore"
-    exec python3 -B "$root/bench/backup.py" "${@:2}"
+    exec python3 -B "$root/bench/features/backup.py" "${@:2}"
   fi
   if [ "${1:-}" = replication ] || [ "${1:-}" = archive ]; then
     bench_programs fairleadctl fairlead-bench
     say "The $1 benchmark"
-    exec python3 -B "$root/bench/$1.py" "${@:2}"
+    exec python3 -B "$root/bench/features/$1.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
     bench_programs fairlead-bench
     go_programs etcd35
     say "v2 API writes, compared with etcd 3.5"
-    ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
+    ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/features/v2.py" "${@:2}"
   fi
   if [ "${1:-}" = zookeeper ]; then
     bench_programs fairleadctl fairlead-bench
     say "Three members, compared with three ZooKeeper servers"
-    exec python3 -B "$root/bench/zookeeper.py" "${@:2}"
+    exec python3 -B "$root/bench/zookeeper/zookeeper.py" "${@:2}"
   fi
   bench_baseline "$@"
   bench_programs fairleadctl fairlead-bench fairlead-bench-grpc
@@ -101,7 +105,7 @@ verb_bench() {
   if [ "${1:-}" = start ]; then
     shift
     say "Time from startup to the first write; repeated starts and stops"
-    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/start.py" "$@"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/start.py" "$@"
   fi
   say "Benchmark"
   ETCD_BIN=$(etcd_bin_dir) exec "$root/bench/run" "$@"
