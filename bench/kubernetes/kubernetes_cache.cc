@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/proto_message.h"
-#include "bench/kubernetes/kubernetes_objects.h"
 #include "bench/generator/messages.h"
+#include "bench/kubernetes/kubernetes_objects.h"
 
 namespace fairlead::bench {
 

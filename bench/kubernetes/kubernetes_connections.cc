@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/proto_message.h"
-#include "bench/kubernetes/kubernetes_objects.h"
 #include "bench/generator/messages.h"
 #include "bench/generator/modes.h"
+#include "bench/kubernetes/kubernetes_objects.h"
 
 namespace fairlead::bench {
 

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "bench/kubernetes/kubernetes_workload.h"
 #include "bench/generator/options.h"
+#include "bench/kubernetes/kubernetes_workload.h"
 #include "server/net/client.h"
 
 namespace fairlead::bench {

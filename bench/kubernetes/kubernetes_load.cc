@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "base/proto_message.h"
+#include "bench/generator/modes.h"
 #include "bench/kubernetes/kubernetes_cache.h"
 #include "bench/kubernetes/kubernetes_writer.h"
-#include "bench/generator/modes.h"
 
 namespace fairlead::bench {
 

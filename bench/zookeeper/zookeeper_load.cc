@@ -173,8 +173,8 @@ Result<std::string> run_zookeeper(io::RealWorld& real, const Options& options) {
             : options.mode == "zookeeper-put" ? Op::kSetData
                                               : Op::kGetData;
   auto wait = [&](const std::function<bool()>& done, const std::string& what) -> Status {
-    RETURN_IF_ERROR(run_until(
-        real.loop(), options.timeout_seconds, [&] { return done() || !load.failure.empty(); }, what));
+    RETURN_IF_ERROR(
+        run_until(real.loop(), options.timeout_seconds, [&] { return done() || !load.failure.empty(); }, what));
     return load.failure.empty() ? Status() : unavailable(load.failure);
   };
   auto answered = [&] { return load.open == 0; };
