@@ -23,7 +23,7 @@ CONTENTS = [
     "charts/*/values.yaml",
     "packaging/*.yaml",
     "packaging/*.json",
-    "packaging/fairlead.default",
+    "packaging/*.default",
 ]
 CODE_OR_LINK = re.compile(r"^```.*?^```$|\[(?P<text>[^\]]*)\]\((?![a-z]+:)(?P<path>[^)\s#]+)[^)\s]*\)", re.DOTALL | re.MULTILINE)
 

@@ -15,6 +15,7 @@ from harness import ROOT, Member, Process, run
 from release import CPUS, DEBS, IMAGES, NAMES, NATIVE, RELEASE, VERSION, unpack_archive
 
 PROGRAMS = "fairlead", "fairleadctl", "kubectl-fairlead"
+CLIENT_UNITS = "fairlead-archive", "fairlead-replicate"
 MAN_PAGES = {
     "fairlead": ["--listen-client-urls", "ETCD_DATA_DIR", "--experimental-leasing-prefix"],
     "fairleadctl": ["fairleadctl member add", "--peer-urls", "--command-timeout", "fairleadctl v2 user add"],
@@ -198,10 +199,21 @@ def test_documentation(archive, deb):
     check_documentation(deb / "usr/share/doc/fairlead", deb / "usr/share/man")
 
 
+@pytest.mark.parametrize("unit", CLIENT_UNITS)
+def test_client_units(archive, deb, unit):
+    assert "\nExecStart=fairleadctl " in (archive / f"{unit}.service").read_text()
+    assert (archive / f"{unit}.default").read_text() == (deb / "etc/default" / unit).read_text()
+    sandbox = (deb / "lib/systemd/system/fairlead.service").read_text().partition("NoNewPrivileges")[2]
+    assert sandbox and (deb / f"lib/systemd/system/{unit}.service").read_text().endswith(sandbox)
+
+
 def test_cmake_install(work):
     run("cmake", "--install", ROOT / "build", "--prefix=/opt/kv", env={"DESTDIR": work})
     prefix = work / "opt/kv"
     assert "\nExecStart=/opt/kv/bin/fairlead\n" in (prefix / "lib/systemd/system/fairlead.service").read_text()
+    for unit in CLIENT_UNITS:
+        assert "\nExecStart=/opt/kv/bin/fairleadctl " in (prefix / f"lib/systemd/system/{unit}.service").read_text()
+        assert (prefix / f"share/doc/fairlead/packaging/{unit}.default").exists()
     check_documentation(prefix / "share/doc/fairlead", prefix / "share/man")
     check_server(work, [], f"{prefix}/bin", f"{work}/data")
 

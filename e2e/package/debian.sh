@@ -133,11 +133,18 @@ deb_has_user_and_data_directory() {
     in_chroot dpkg-query -W -f '${Conffiles}' fairlead | has_line /etc/default/fairlead
 }
 manual_has_no_dead_links() { run_pytest "MANUAL=$tree/usr/share/doc/fairlead" e2e/docs/pages_test.py::test_links; }
-# systemd-analyze validates the unit without a running systemd.
-unit_is_valid() {
+# systemd-analyze validates the units without a running systemd.
+units_are_valid() {
   in_chroot apt-get -q -y install --no-install-recommends systemd >>"$log_dir/package-apt.log" 2>&1 || return 1
-  in_chroot systemd-analyze verify --man=no /lib/systemd/system/fairlead.service >"$log_dir/package-unit.log" 2>&1 &&
-    ! grep fairlead.service "$log_dir/package-unit.log"
+  in_chroot systemd-analyze verify --man=no /lib/systemd/system/fairlead{,-archive,-replicate}.service >"$log_dir/package-unit.log" 2>&1 &&
+    ! grep 'fairlead.*service' "$log_dir/package-unit.log"
+}
+client_units_are_disabled_and_their_settings_private() {
+  local unit
+  for unit in fairlead-archive fairlead-replicate; do
+    [ "$(in_chroot systemctl is-enabled $unit)" = disabled ] && [ "$(stat -c %a "$tree/etc/default/$unit")" = 600 ] &&
+      in_chroot dpkg-query -W -f '${Conffiles}' fairlead | has_line /etc/default/$unit || return 1
+  done
 }
 deb_runs() {
   start_server installed installed_server && put_and_get from package &&
@@ -208,8 +215,11 @@ data_survives_reinstall() {
     [ ! -L "$tree/etc/systemd/system/fairlead.service" ] && # The unit is no longer masked.
     start_server again installed_server && [ "$(client get from --print-value-only)" = package ] && stop_server
 }
-purge_removes_all() {
-  in_chroot dpkg -P fairlead >>"$log_dir/package-apt.log" 2>&1 &&
+purge_removes_all_but_backups() {
+  in_chroot systemctl --quiet enable fairlead-archive fairlead-replicate &&
+    in_chroot install -D -o fairlead /dev/null /var/backups/fairlead/backup &&
+    in_chroot dpkg -P fairlead >>"$log_dir/package-apt.log" 2>&1 &&
+    rm "$tree/var/backups/fairlead/backup" && rmdir "$tree/var/backups/fairlead" &&
     [ -z "$(find "$tree" -xdev -name '*fairlead*' -not -path '*/empty/*' -not -path "$tree/fairlead.deb" \
       -not -path '*/var/log/*' -not -path '*/var/cache/*')" ]
 }
@@ -237,8 +247,8 @@ test_on_debian() {
   chmod 755 "$tree/usr/sbin/policy-rc.d"
   for c in sbom_is_reproducible archive_unpacks archive_prints_its_version listed_programs_start archive_runs \
     moved_programs_run moved_programs_support_tls deb_installs deb_has_user_and_data_directory deb_has_the_kubectl_plugin \
-    manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
-    data_survives_reinstall purge_removes_all; do
+    manual_has_no_dead_links units_are_valid client_units_are_disabled_and_their_settings_private deb_runs \
+    three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data data_survives_reinstall purge_removes_all_but_backups; do
     if "$c"; then case_passed "${c//_/ }"; else case_failed "${c//_/ } (logs: $log_dir/package-*.log)"; fi
   done
   remove_chroot

@@ -45,10 +45,10 @@ stage_files() {
 
 # make_archive ARCHITECTURE
 make_archive() {
-  local name=fairlead-$version-linux-$1 usr=$package_work/$1/root/usr tree chart
+  local name=fairlead-$version-linux-$1 usr=$package_work/$1/root/usr tree unit chart
   tree=$package_work/$1/$name
   mkdir -p "$tree"/{charts,manifests}
-  cp -r "$usr"/bin/* "$usr/share/man" "$root"/packaging/{fairlead.default,alerts.yaml,dashboard.json} "$root/LICENSE" "$tree/"
+  cp -r "$usr"/bin/* "$usr/share/man" "$root"/packaging/{*.default,alerts.yaml,dashboard.json} "$root/LICENSE" "$tree/"
   cp -r "$usr/share/doc/fairlead" "$tree/manual"
   mv "$tree/manual/licenses" "$tree/"
   # A symbolic link would break when moved, and tar cannot extract a hard link without its target.
@@ -57,7 +57,7 @@ make_archive() {
   cp "$tree"/{fairleadctl,etcdutl}
   sed -i 's|/usr/share/doc/fairlead|manual|' "$tree"/man/man1/*
   # Without a path, systemd searches /usr/local/bin and /usr/bin.
-  sed 's|=/usr/bin/|=|; s| file:.*||' "$usr/lib/systemd/system/fairlead.service" >"$tree/fairlead.service"
+  for unit in "$usr"/lib/systemd/system/*; do sed 's|=/usr/bin/|=|; s| file:.*||' "$unit" >"$tree/${unit##*/}"; done
   for chart in "$package_dir"/*.tgz; do
     cp "$chart" "$tree/charts/"
     tar -C "$tree/charts" -xzf "$chart" # The manual refers to the charts as directories.
@@ -72,7 +72,7 @@ make_archive() {
 
 # make_deb ARCHITECTURE
 make_deb() {
-  local tree=$package_work/$1/deb size
+  local tree=$package_work/$1/deb name size
   cp -r "$package_work/$1/root" "$tree"
   mkdir "$tree"/{lib,DEBIAN}
   mv "$tree/usr/lib/systemd" "$tree/lib/" # where Debian 12 and earlier releases of the package have it
@@ -80,10 +80,13 @@ make_deb() {
   ln -s packaging/alerts.yaml "$tree/usr/share/doc/fairlead/alerts.yaml"
   install -m 644 "$root/packaging/debian/copyright" "$tree/usr/share/doc/fairlead/"
   install -D -m 644 "$root/packaging/fairlead.default" "$tree/etc/default/fairlead"
+  for name in fairlead-archive fairlead-replicate; do # These files can hold passwords.
+    install -m 600 "$root/packaging/$name.default" "$tree/etc/default/$name"
+  done
   size=$(du -sk --apparent-size "$tree" | cut -f1)
   sed "s/@VERSION@/$version/; s/@ARCH@/$1/; s/@SIZE@/$size/" "$root/packaging/debian/control" >"$tree/DEBIAN/control"
   install -m 755 "$root"/packaging/debian/{postinst,prerm,postrm} "$tree/DEBIAN/"
-  echo /etc/default/fairlead >"$tree/DEBIAN/conffiles"
+  printf '/etc/default/%s\n' fairlead{,-archive,-replicate} >"$tree/DEBIAN/conffiles"
   (cd "$tree" && find usr lib etc -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums)
   SOURCE_DATE_EPOCH=$release_time quietly "Debian package" "$log_dir/package-deb.log" \
     dpkg-deb --root-owner-group -Zxz -z1 --build "$tree" "$package_dir/fairlead_${version}_$1.deb" ||
