@@ -3,4 +3,5 @@
 import sys
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent / folder) for folder in ("lib", "suite", "kubernetes", "zookeeper")]
+ROOT = Path(__file__).resolve().parents[1]
+sys.path[:0] = [str(ROOT / folder) for folder in ("bench/lib", "bench/suite", "bench/kubernetes", "e2e/conformance")]

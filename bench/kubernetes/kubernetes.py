@@ -1,7 +1,6 @@
 """Replays the load of kube-apiserver against three members of Fairlead and of etcd.
 
-A complete run with the default settings writes kubernetes.json and kubernetes.md to docs/performance, and any other run to
-build/bench/kubernetes. Parts that are not run keep their earlier results in that directory.
+The report is written to build/bench/kubernetes. Parts that are not run keep their earlier results there.
 The exit code is 1 if a target of a measured part is missed, except with --quick.
 """
 
@@ -17,9 +16,8 @@ from pathlib import Path
 
 import kubernetes_report as report
 import kubernetes_search as search
-from cluster import BenchError, file_system_of, harness
+from cluster import BenchError, file_system_of, harness, machine
 from kubernetes_cluster import Contender, Row, temporary_store
-from zookeeper import machine
 
 GENERATOR = harness.programs.BIN / "fairlead-bench"
 SETTINGS = {"rounds": 5, "seconds": 4, "cycle": 10, "trials": 5, "pods_max": 300_000, "nodes": 5000}
@@ -68,10 +66,11 @@ def measure_threads(contenders: list[Contender], args: argparse.Namespace) -> Ro
 
 
 def measure_nodes(contenders: list[Contender], args: argparse.Namespace) -> Row:
+    """Leaves out etcd. A larger cluster is different work, and a short trial with a latency cutoff understates what etcd can serve."""
     rows: Row = {}
-    for contender in contenders:
+    for contender in (contender for contender in contenders if contender.name != report.ETCD):
         trials = rows[contender.name] = []
-        nodes = args.nodes * 2 // 5 if contender.name == report.ETCD else args.nodes * 2
+        nodes = args.nodes * 2
         with temporary_store(contender, args.dir, GENERATOR) as store:
             while nodes and len(trials) < args.trials:
                 trial = store.run(
@@ -113,18 +112,17 @@ def parse_arguments(arguments: list[str]) -> argparse.Namespace:
     add("--release", metavar="COMMIT", help="also measure this earlier release of Fairlead")
     add("--rounds", type=int, help="rounds of the parts cpu and threads (default: %(default)s)")
     add("--seconds", type=float, help="length of a round (default: %(default)s)")
-    add("--nodes", type=int, help="cluster size; the search starts at twice this, and at 0.4 times for etcd (default: %(default)s)")
+    add("--nodes", type=int, help="cluster size; the search starts at twice this (default: %(default)s)")
     add("--cycle", type=float, help="seconds between compactions and between bursts in a trial (default: %(default)s)")
     add("--trials", type=int, help="most sizes to try for each store (default: %(default)s)")
     add("--pods-max", type=int, help="most pods to store; each needs 50 KB of free disk space (default: %(default)s)")
     add("--dir", type=Path, default=harness.ROOT / "build/bench", help="directory for the members' data")
-    add("--out", type=Path, help="directory for the report")
+    add("--out", type=Path, default=harness.ROOT / "build/bench/kubernetes", help="directory for the report")
     parser.set_defaults(**(QUICK if "--quick" in arguments else SETTINGS))
     args = parser.parse_args(arguments)
     args.settings = {name: getattr(args, name) for name in SETTINGS}
     if min(args.settings.values()) <= 0 or args.nodes < search.NODES_MIN:
         parser.error(f"numbers must be positive, and --nodes at least {search.NODES_MIN}")
-    args.out = args.out or harness.ROOT / ("docs/performance" if args.settings == SETTINGS and not args.only else "build/bench/kubernetes")
     args.only = args.only or list(PARTS)
     return args
 

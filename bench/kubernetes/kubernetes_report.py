@@ -3,51 +3,13 @@
 from collections.abc import Sequence
 from statistics import fmean
 
+from figures import markdown_table
 from kubernetes_cluster import MEMBERS, Row
 from kubernetes_search import bounds, failure
-from report import markdown_table
 
 FAIRLEAD, ETCD, RELEASE = "Fairlead", "etcd", "earlier release"
 THREADS = {0: "no I/O threads", 2: "two I/O threads"}
 LOADS = {"fixed": "at the same fixed rate", "saturation": "at saturation"}
-
-METHOD = """## Method
-
-Three members and the load generator share one machine and one disk, with fsync, and with mutual TLS on client and peer ports.
-The requests follow the source of `k8s.io/apiserver`. The larger sizes follow the charts of
-[k8s-1m](https://github.com/bchess/k8s-1m) and an [etcd proposal](https://github.com/etcd-io/etcd/issues/22332). (A) marks an assumption.
-
-| | 5,000 nodes | 100,000 | 1,000,000 |
-| --- | ---: | ---: | ---: |
-| API servers | 3 (A) | 6 | 5 |
-| stored pods | 150,000 of 10 KB | 900,000 of 10 KB | 1,000,000 of 4 KB |
-| stored events of 700 B (A) | 100,000 (A) | 1,700,000 | 123,000 |
-| Lease updates of 500 B (A) | 500/s | 10,000/s | 100,000/s |
-| node updates of 5 KB (A) | 17/s | 333/s | 3,333/s |
-| pod starts, in a burst during a fifth of each cycle | 100/s (A) | 500/s | 1,000/s (A) |
-| writes during the burst | 1,700/s | 16,300/s | 115,000/s |
-
-Other sizes are interpolated. Below 5,000 nodes, objects and rates shrink in proportion.
-
-- Each write is a Txn that compares the mod revision. 1% fail and are repeated (A).
-  A pod start deletes a random pod, creates one, updates it five times and creates five events (A).
-- Values are generated Protobuf fields that zstd compresses about four times in blocks of 60 KB to 4 MB.
-- Each API server has a connection for each of 60 types (A), spread over the members. It watches all types except events with `prev_kv`,
-  and counts the events once a minute. There are 50 consistent lists per second (A).
-- One lease with 1,000 events ends each second (A). The generator revokes it, because no trial lasts as long as its TTL.
-- Each cycle has one compaction. A real cycle takes five minutes, so compactions and the restart weigh more here.
-- A trial has at least three cycles. After the first burst an API server restarts and lists all watched types with RangeStream,
-  each at up to 200 MB/s (A). Compaction keeps the revision of that list. Cycles are added until it has caught up, for up to a minute.
-  After the last cycle the leader is killed.
-- `CompactHashCheck` is off for both stores, as it is by default in etcd. Fairlead's check averages 0.5% of a core, but its first run
-  would fall within a trial.
-- Latency and event delay count from the scheduled time of the write. They include the generator's lag and its tick of 1 ms.
-  Deletion events, the restarting API server's events, and the failover until 0.5 s after latency has recovered are not timed.
-
-A size is **sustained** if write p99 is below 50 ms, event delay p99 is below 100 ms, no watch is canceled or skips an acknowledged write,
-no consistent list takes 3 s, and memory and disk level off. That means that their peak in the last cycle is at most 25% plus 128 MiB above
-the earlier peak, which detects only fast growth. Each size is tried once, and a trial is aborted once too many requests were slow.
-"""
 
 
 def number(value: float) -> str:
@@ -60,7 +22,7 @@ def spread(values: Sequence[float]) -> str:
     return number(fmean(values)) + (f" ({number(min(values))} to {number(max(values))})" if len(values) > 1 else "")
 
 
-def target(text: str, unit: str, values: Row, subject: str = FAIRLEAD, reference: str = ETCD, **limit: float) -> Row:
+def target(text: str, unit: str, values: Row, subject: str = FAIRLEAD, reference: str = ETCD, *, most: float) -> Row:
     """The ratio is that of the means, because a median would drop the rounds with a checkpoint."""
     measured, compared = values[subject], values.get(reference, [])
     ratio = fmean(measured or [0]) / fmean(compared or [1])
@@ -72,8 +34,8 @@ def target(text: str, unit: str, values: Row, subject: str = FAIRLEAD, reference
         "reference_name": reference,
         "release": values.get(RELEASE, []),
         "ratio": ratio,
-        **limit,
-        "pass": bool(measured) and limit.get("least", ratio) <= ratio <= limit.get("most", ratio),
+        "most": most,
+        "pass": bool(measured) and ratio <= most,
     }
 
 
@@ -91,17 +53,8 @@ def cap_note(row: Row | None) -> str:
 
 def nodes_targets(stores: Row) -> list[Row]:
     best = {store: bounds(trials)[0] for store, trials in stores.items()}
-    nodes = {store: [trial["nodes"] if trial else 0] for store, trial in best.items()}
-    text, etcd_failed = "Kubernetes nodes sustained" + cap_note(best[FAIRLEAD]), bounds(stores[ETCD])[1]
-    if not etcd_failed:
-        text += " (etcd's limit was not reached)"
-    elif not best[ETCD]:
-        text += " (etcd failed even at the size shown)"
-        nodes[ETCD] = [etcd_failed["nodes"]]
-    sustained = target(text, "nodes", nodes, least=8)
-    sustained["pass"] &= etcd_failed is not None
-    cores = {store: [cores_at_100k(trial)] if trial else [] for store, trial in best.items() if store != ETCD}
-    return [sustained, target("mean CPU of the busiest member, scaled to 100,000 nodes", "cores", cores, most=1)]
+    cores = {store: [cores_at_100k(trial)] if trial else [] for store, trial in best.items()}
+    return [target("mean CPU of the busiest member, scaled to 100,000 nodes", "cores", cores, most=1)]
 
 
 def targets(parts: Row) -> list[Row]:
@@ -141,7 +94,7 @@ def target_table(found: list[Row]) -> str:
                 spread(t["fairlead"]),
                 f"{t['reference_name']}: {spread(t['reference'])}" if t["reference"] else "",
                 number(t["ratio"]),
-                f"at most {number(t['most'])}" if "most" in t else f"at least {t['least']}",
+                f"at most {number(t['most'])}",
                 "yes" if t["pass"] else "**no**",
             ]
             for t in found
@@ -247,7 +200,7 @@ def page(parts: Row) -> str:
     text = [
         "# Performance under Kubernetes\n",
         "`./dev bench kubernetes` generates this page and [kubernetes.json](kubernetes.json). "
-        "Figures are means, with their range in parentheses.\n",
+        "bench/kubernetes/README.md describes the method. Figures are means, with their range in parentheses.\n",
         target_table(targets(parts)),
     ]
     for name, (title, section) in SECTIONS.items():
@@ -258,4 +211,4 @@ def page(parts: Row) -> str:
                 f"Measured on {part['date']} with etcd {part['etcd']} on {part['machine']}. "
                 f"The load average before the run was {part['load_average']:.1f}.\n",
             ]
-    return "\n".join([*text, METHOD])
+    return "\n".join(text)

@@ -58,15 +58,9 @@ def test_search_finds_the_limit(limit):
     assert limit / search.RESOLUTION <= (passed["nodes"] if passed else 0) <= limit
 
 
-def test_nodes_target_needs_the_limit_of_etcd():
-    def results(fairlead, *etcd):
-        return [(t["ratio"], t["pass"]) for t in report.nodes_targets({report.FAIRLEAD: [fairlead], report.ETCD: etcd})]
-
-    failed = trial(4000, failure="slow")
-    assert results(trial(20_000), trial(2000), failed) == [(10, True), (1, True)]
-    assert results(trial(20_000), trial(2000)) == [(10, False), (1, True)]
-    assert results(trial(10_000), failed) == [(2.5, False), (2, False)]
-    assert results(failed, failed) == [(0, False), (0, False)]
+def test_the_cpu_target_needs_a_sustained_size():
+    for found, passes in ((trial(20_000), True), (trial(10_000), False), (trial(4000, failure="slow"), False)):
+        assert [target["pass"] for target in report.nodes_targets({report.FAIRLEAD: [found]})] == [passes]
 
 
 def test_summary_separates_members_and_bursts():
@@ -83,7 +77,7 @@ def test_summary_separates_members_and_bursts():
 def test_parts_are_merged(tmp_path):
     facts = {"date": "", "etcd": "", "machine": "", "load_average": 0, "settings": kubernetes.SETTINGS}
     disk = {report.FAIRLEAD: trial(5000, member_bytes=[1e6]), report.ETCD: trial(5000, member_bytes=[4e6])}
-    nodes = {report.FAIRLEAD: [trial(20_000, pods=7)], report.ETCD: [trial(2000)]}
+    nodes = {report.FAIRLEAD: [trial(20_000, pods=7)]}
     rounds = {
         store: [trial(5000, cpu_us=us, main_thread_cpu_us=us, member_cpu_us=[us / 3] * 3, writes_per_second=757) for us in costs]
         for store, costs in {report.FAIRLEAD: [1, 1, 4], report.ETCD: [10] * 3, report.RELEASE: [3] * 3}.items()
@@ -91,14 +85,8 @@ def test_parts_are_merged(tmp_path):
     kubernetes.save(tmp_path, "cpu", facts | {"results": {"fixed": rounds}})
     kubernetes.save(tmp_path, "disk", facts | {"results": disk})
     kubernetes.save(tmp_path, "nodes", facts | {"results": nodes})
-    assert [t["ratio"] for t in json.loads((tmp_path / "kubernetes.json").read_text())["targets"]] == [0.2, 10, 1, 0.25]
+    assert [t["ratio"] for t in json.loads((tmp_path / "kubernetes.json").read_text())["targets"]] == [0.2, 1, 0.25]
     assert "with 7 of 10 pods stored" in (tmp_path / "kubernetes.md").read_text()
-
-
-def test_only_a_full_run_replaces_the_published_page():
-    assert kubernetes.parse_arguments([]).out == harness.ROOT / "docs/performance"
-    for flag in "--quick", "--only=cpu", "--cycle=5":
-        assert kubernetes.parse_arguments([flag]).out == harness.ROOT / "build/bench/kubernetes"
 
 
 def test_generator(tmp_path):

@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -32,6 +33,12 @@ def file_system_of(path):
         if inside and len(mount) >= len(best[0]):
             best = (mount, kind)
     return best[1]
+
+
+def machine(directory: pathlib.Path) -> str:
+    model = re.search(r"^model name\s*: (.*)$", pathlib.Path("/proc/cpuinfo").read_text(), re.MULTILINE)
+    gib = int(pathlib.Path("/proc/meminfo").read_text().split()[1]) >> 20
+    return f"{os.cpu_count()} CPUs ({model[1] if model else 'unknown'}), {gib} GiB, Linux {platform.release()}, {file_system_of(directory)}"
 
 
 def version_of(program):

@@ -1,5 +1,6 @@
 """Measured rows, their median and spread over the rounds, and how the report prints them."""
 
+import re
 import statistics
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -12,6 +13,8 @@ US, THEM, BASELINE, RELEASE = "Fairlead", "etcd", "baseline", "release"
 CONTROL, UNCOMPRESSED = "control", "uncompressed"  # Fairlead beside an unrelated process; Fairlead without compression
 CPU = "cpu_us_per_op"
 MIB = 1024 * 1024
+LATENCY_MAX_MS = 4294.9  # The load generator stores a latency as 32 bits of nanoseconds.
+PLACE = re.compile(r"(<!-- figures[^\n]*-->\n).*?(<!-- end of figures -->)", re.S)  # the generated part of a page
 
 
 def rounds_of(rows: Sequence[Row], scenario: str, contender: str, column: str) -> list[float]:
@@ -45,6 +48,8 @@ def show(value: float | None, column: str) -> str:
         return "-"
     if column.endswith("_bytes") and value > 10 * MIB:
         return f"{value / MIB:,.0f} MiB"
+    if re.fullmatch(r"p\d+_ms", column) and value >= LATENCY_MAX_MS:
+        return f"over {int(LATENCY_MAX_MS):,}"
     if column.endswith("_seconds"):
         return f"{value:.2f} s"
     return str(svg.number(value))

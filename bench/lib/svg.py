@@ -37,20 +37,20 @@ def whisker(left, y, values, scale):
 
 
 def card(caption, panels):
-    """Draws a pair of columns for each panel: (title, unit, {contender: rounds}). Each pair has its own scale from zero."""
+    """Draws a pair of columns for each panel: (title, unit, {contender: rounds}, median or mean). Each pair has its own scale from zero."""
     width, height, floor, tallest, column = 720, 200, 148, 86, 48
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
            'font-family="Helvetica, Arial, sans-serif" font-size="12" text-anchor="middle" role="img">',
            f"<title>{escape(caption)}</title>", CARD_STYLE,
            f'<rect class="card" x="0.5" y="0.5" width="{width - 1}" height="{height - 1}" rx="8"/>']
-    for index, (title, unit, values) in enumerate(panels):
+    for index, (title, unit, values, center) in enumerate(panels):
         middle = (index + 0.5) * width / len(panels)
         out.append(f'<text x="{middle:g}" y="28" font-size="14" font-weight="bold">{escape(title)}</text>')
         for x, (name, rounds) in zip((middle - 31, middle + 31), values.items(), strict=True):
-            value, scale = median(rounds), tallest / max(map(max, values.values()))
+            value, scale = center(rounds), tallest / max(map(max, values.values()))
             size, low, high = value * scale, floor - min(rounds) * scale, floor - max(rounds) * scale
             out += [f'<rect class="{name}" x="{x - column / 2:g}" y="{floor - size:.1f}" width="{column}" height="{size:.1f}" rx="2"/>',
-                    f'<text x="{x:g}" y="{high - 6:.1f}">{number(round(value, 2))} {escape(unit)}</text>',
+                    f'<text x="{x:g}" y="{high - 6:.1f}">{number(value)} {escape(unit)}</text>',
                     f'<text class="note" x="{x:g}" y="{floor + 15}">{name}</text>']
             if len(rounds) > 1:
                 out.append(f'<path class="spread" d="M{x - 5:g} {low:.1f}h10m-5 0V{high:.1f}m-5 0h10" fill="none"/>')

@@ -54,7 +54,7 @@ PARTS = {
     ),
 }
 NO_DUET = ("memory", "bounds")  # These compare with a baseline in turn, in one round.
-SCENARIO_NAMES = {*dict(SCENARIOS), *bounds.SCENARIOS, *housekeeping.KINDS, *(target.scenario for target in TARGETS)}
+SCENARIO_NAMES = {*dict(SCENARIOS), *bounds.SCENARIOS, *housekeeping.KINDS, failover.LOST, *(target.scenario for target in TARGETS)}
 
 
 def part_of(scenario: str) -> str:

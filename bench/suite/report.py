@@ -1,5 +1,5 @@
 """From stored rows to the page and its plots."""
-from statistics import fmean, median
+from statistics import median
 
 import bounds_report
 import svg
@@ -21,7 +21,8 @@ FOOTPRINT = [*MEMORY, ("restart to first linearizable read", "memory", "restart_
              ("on disk after load", "memory", "on_disk_bytes"), ("fill, puts/s", "memory", "rate"),
              ("bytes of memory per idle connection", "crowd-open", "memory_bytes_per_thing"),
              ("bytes of memory per lease", "lease-grant", "memory_bytes_per_thing")]
-FAILOVER = [("gap in writes at a failover, ms", "failover", "gap_ms"),
+FAILOVER = [("gap in writes when the leader is killed, ms", "failover", "gap_ms"),
+            ("gap in writes when its machine is lost, ms", "failover-lost", "gap_ms"),
             ("puts that failed or were still unanswered after a failover", "failover", "unacknowledged")]
 PAUSES = [("p99.9 without housekeeping, ms", "housekeeping-none", "p999_ms"),
           *((f"{text}: {figure}", scenario, column) for scenario, text in HOUSEKEEPING.items()
@@ -32,51 +33,29 @@ LARGE = [(label, "large", column) for column, label in {
     "put_rate": "random puts/s", "put_p99_ms": "puts, p99 ms", "learner_seconds": "the learner's catch-up",
     "learner_p999_ms": "puts during the catch-up, p99.9 ms", "peak_bytes": "peak resident memory of each process"}.items()]
 
-SECTIONS = [
-    ("Failover", FAILOVER,
-     "Three members run with default timeouts, and the leader gets SIGKILL. A client on a follower sends new puts at a fixed rate without "
-     "waiting for earlier ones. The gap is the longest time between two acknowledgements. The store is nearly empty. "
-     "Fairlead's gap grows with the leader's memory, which Linux frees before it closes the connections."),
-    ("Housekeeping", PAUSES,
-     "A client sends puts to the leader of three members at a fixed rate. Latency counts from the time at which a put was due, up to "
-     "4.3 s. A window lasts as long as the work, but at least 1 s. The control is Fairlead without housekeeping, for up to 3 s, beside "
-     "a process that uses as much CPU as the housekeeping did and no disk.\n\n"
-     "The leader's snapshot is read and discarded. etcd has no checkpoints, so its window contains only its usual commits. "
-     "A follower is killed, misses writes and is restarted. Before a compaction, keys in a tenth of the data set are overwritten. "
-     "Cleaning rewrites the affected files on all members; etcd rewrites the whole database, only on the leader."),
-    ("Memory and restarts", FOOTPRINT,
-     "These figures are for one member. Restarts are graceful. The memory of a connection or a lease is the growth of anonymous memory "
-     "divided by their number, without the kernel's socket buffers."),
-    ("Large data set", LARGE,
-     "One member is filled with values that compress to about a quarter, and a learner joins it under load. A cgroup also limits the "
-     "page cache. A member without one has only `--fairlead-memory-limit`."),
-]
+SECTIONS = [("Failover", FAILOVER), ("Housekeeping", PAUSES), ("Memory and restarts", FOOTPRINT), ("Large data set", LARGE)]
 
 
-def target_table(kubernetes, others):
-    results = [*kubernetes, *others]
+def target_table(results):
     with_release = any(result.get("release") for result in results)
     lines = []
     for result in results:
-        center = fmean if result in kubernetes else median
-        values, reference, release = (spread(result.get(key), result.get("column", ""), result["unit"], center)
+        values, reference, release = (spread(result.get(key), result.get("column", ""), result["unit"])
                                       for key in ("fairlead", "reference", "release"))
-        if result.get("release") and result["reference_name"] == THEM and result["reference"] and center(result["reference"]):
-            release += f", ratio {share(center(result['release']) / center(result['reference']))}"
+        if result.get("release") and result["reference_name"] == THEM and result["reference"] and median(result["reference"]):
+            release += f", ratio {share(median(result['release']) / median(result['reference']))}"
         lines.append([result["target"], values, f"{result['reference_name']}: {reference}" if result["reference"] else "-",
                       targets.ratio_text(result), targets.limit_text(result), "pass" if result["pass"] else "**fail**",
                       *[release] * with_release])
     return markdown_table(["target", US, "compared with", "ratio", "required", "", *[RELEASE] * with_release], lines)
 
 
-def etcd_wins(rows, kubernetes):
+def etcd_wins(rows):
     """Returns a table row for each figure of the report in which etcd's median is better by more than 1 %."""
     figures = [(f"{label}: {title}", name, column) for name, label in SCENARIOS for column, title in LOAD_COLUMNS.items()
                if column not in NOT_RANKED] + FAILOVER + PAUSES + FOOTPRINT
-    compared = [(f"{r['target']}, {r['unit']}", "", r.get("most") is None, r["fairlead"], r["reference"])
-                for r in kubernetes if r["reference_name"] == THEM]
-    compared += [(label, column, column == "rate", rounds_of(rows, name, US, column), rounds_of(rows, name, THEM, column))
-                 for label, name, column in figures]
+    compared = [(label, column, column == "rate", rounds_of(rows, name, US, column), rounds_of(rows, name, THEM, column))
+                for label, name, column in figures]
     lines = []
     for label, column, more_is_better, fairlead, etcd in compared:
         high, low = (etcd, fairlead) if more_is_better else (fairlead, etcd)
@@ -145,20 +124,20 @@ def write(directory, texts):
         (directory / name).write_text(text)
 
 
-def files(stored, kubernetes=(), sections=()):
+def files(stored, sections=()):
     """Returns the text of the page and of each plot, by file name."""
     rows, parts = stored["rows"], stored["parts"]
-    results, wins = targets.results(rows), etcd_wins(rows, kubernetes)
+    results, wins = targets.results(rows), etcd_wins(rows)
     pictures = plots(rows, results)
     lines = ["# Fairlead compared with etcd", "",
              "`./dev bench` writes this page; `report.json` has every round and the commits. The servers ran in alternating rounds on the "
              "same machine and disk. A figure is the median of the rounds, with the minimum and maximum in parentheses or as a whisker. "
-             "A figure without them was measured once. CPU is the user and system time of all members together.", "",
+             "A figure without them was measured once. CPU is the user and system time of all members together. "
+             "`bench/suite/README.md` describes the method.", "",
              *fact_lines(parts), "", "## Targets", "",
              "A ratio compares the medians; its range is that of the single rounds. A limit without a ratio applies to the worst round. "
-             "The servers with and without zstd run at the same time on one CPU, and the median of their ratios counts."
-             + (" The rows of the [Kubernetes workload](kubernetes.md) come first, and use means." if kubernetes else ""), "",
-             target_table(kubernetes, results)]
+             "The servers with and without zstd run at the same time on one CPU, and the median of their ratios counts.", "",
+             target_table(results)]
     for scenario, text, yardstick in YARDSTICKS:
         if rates := rounds_of(rows, scenario, US, "rate"):
             lines.append(f"{US}, three members: {spread(rates, unit=text)}; the yardstick is {yardstick:,}.  ")
@@ -168,16 +147,11 @@ def files(stored, kubernetes=(), sections=()):
                   "Disk bytes and syncs are per operation.", "",
                   markdown_table(["figure", US, THEM, "ranges overlap"], wins) if wins else ""]
     lines += sections
-    for title, figures, method in SECTIONS:
+    for title, figures in SECTIONS:
         if table := figure_table(rows, figures):
-            lines += [f"## {title}", "", method, "", table]
+            lines += [f"## {title}", "", table]
     lines += [*bounds_report.section(medians(rows)), "## Loads", "",
-              "The client is fairlead-bench (one thread, 16 connections), or gRPC C++ where stated. Keys have 32 B and are chosen at "
-              "random. Values have 256 B and are incompressible. Clients and servers share the machine's cores, so throughput is "
-              "bounded by their sum. Where syncs are given, CPU and syncs count from the client's start until the puts are in "
-              "the data files. Syncs are those "
-              "of the log and the database in the server's metrics, per operation. Disk bytes include background writes: new log "
-              "segments are filled in advance, which shows at low rates.", "", scenario_table(rows),
+              scenario_table(rows),
               "## Runs", "", "The load average is from the start of a part. A preceding part contributes about 2 to it.", "",
               markdown_table(["part", "when", "rounds", "load average", "sizes"],
                              [[name, *(facts.get(key, "-") for key in ("when", "rounds", "load", "sizes"))]

@@ -1,17 +1,15 @@
 """Tests the options of bench/run, the evaluation of rounds and the merging of parts. No server runs."""
 
-import json
 import runpy
 from xml.etree import ElementTree
 
 import footprint
-import headline
 import parts
 import pytest
 import report
 import stored
 import targets
-from cluster import BenchError
+from cluster import BenchError, harness
 from figures import CONTROL, CPU, RELEASE, THEM, UNCOMPRESSED, US
 from runner import alternating
 
@@ -29,7 +27,7 @@ PUTS = rows("put-3-256", CPU, {US: [10, 5, 20], THEM: [130, 100, 200], RELEASE: 
 def script(monkeypatch):
     def load(*arguments):
         monkeypatch.setattr("sys.argv", ["run", *map(str, arguments)])
-        return runpy.run_path(str(headline.ROOT / "bench/run"))
+        return runpy.run_path(str(harness.ROOT / "bench/run"))
 
     return load
 
@@ -38,37 +36,13 @@ def test_rounds_alternate():
     assert "".join(alternating("abc", 3)) == "abccbaabc"
 
 
-def test_the_spread_is_in_tables_charts_and_the_readme(tmp_path):
-    stored.write(tmp_path, stored.merge(stored.empty(), "three", FACTS, PUTS, []))
-    files = headline.files(tmp_path)
-    page = files["docs/performance/report.md"]
+def test_the_spread_is_in_tables_and_charts():
+    files = report.files(stored.merge(stored.empty(), "three", FACTS, PUTS, []))
+    page = files["report.md"]
     assert "| 10 µs (5 to 20) | etcd: 130 µs (100 to 200) | 1/13 (1/20 to 1/10) | at most 1/12 | pass | 26 µs (26 to 26), ratio 1/5" in page
     assert FACTS[RELEASE] in page and FACTS["commit"] not in page
-    assert "three members (range: 10 to 20)" in files["README.md"]
-    for chart, whiskers in (("headline", 2), ("cpu", 2), ("share", 1)):
-        assert len(ElementTree.fromstring(files[f"docs/performance/{chart}.svg"]).findall("{*}path")) == whiskers
-
-
-def test_kubernetes_targets_join_the_table_and_the_readme(tmp_path):
-    stored.write(tmp_path, stored.merge(stored.empty(), "three", FACTS, PUTS, []))
-    common = {"reference_name": THEM, "release": [], "pass": True}
-    (tmp_path / "kubernetes.json").write_text(
-        json.dumps(
-            {
-                "targets": [
-                    {**common, "target": "nodes", "unit": "nodes", "fairlead": [90], "reference": [10], "ratio": 9, "least": 8},
-                    {**common, "target": "cores", "unit": "cores", "fairlead": [0.5], "reference": [], "ratio": 0.5, "most": 1},
-                    *(
-                        {**common, "target": "CPU", "unit": "µs", "fairlead": [1], "reference": [n], "ratio": 1 / n, "most": 0.1}
-                        for n in (32, 16)
-                    ),
-                ]
-            }
-        )
-    )
-    files = headline.files(tmp_path)
-    assert "| cores | 0.5 cores | - | - | at most 1 | pass" in files["docs/performance/report.md"]
-    assert "**9 times as many" in files["README.md"] and "**16 times less CPU" in files["README.md"]
+    for chart, whiskers in (("cpu", 2), ("share", 1)):
+        assert len(ElementTree.fromstring(files[f"{chart}.svg"]).findall("{*}path")) == whiskers
 
 
 @pytest.mark.parametrize(
@@ -86,8 +60,8 @@ def test_each_kind_of_target(measured, passes):
 
 def test_etcd_wins_with_a_higher_rate_or_a_lower_cost():
     for column, fairlead, etcd, overlap in (("rate", [1, 2], [3, 4], "no"), (CPU, [2, 6], [1, 3], "yes")):
-        assert [line[-1] for line in report.etcd_wins(rows("put-1-1", column, {US: fairlead, THEM: etcd}), [])] == [overlap]
-        assert not report.etcd_wins(rows("put-1-1", column, {US: etcd, THEM: fairlead}), [])
+        assert [line[-1] for line in report.etcd_wins(rows("put-1-1", column, {US: fairlead, THEM: etcd}))] == [overlap]
+        assert not report.etcd_wins(rows("put-1-1", column, {US: etcd, THEM: fairlead}))
 
 
 def test_a_merge_replaces_only_what_was_measured_and_survives_a_failure(script, tmp_path, monkeypatch):
@@ -114,11 +88,9 @@ def test_a_missed_target_fails_unless_ignored(script):
         assert run["print_score"](run["parse_arguments"](), missed, []) == code
 
 
-@pytest.mark.parametrize("shortened", ["--quick", "--rounds=4", "--scenario=put", "--contender=etcd", "--memory-keys=5"])
-def test_a_shortened_run_is_not_published(script, shortened):
-    assert script(shortened)["parse_arguments"]().out != headline.REPORT.parent
-    with pytest.raises(SystemExit):
-        script(shortened, "--merge")["parse_arguments"]()
+def test_the_report_is_not_published(script):
+    for arguments in ((), ("--merge",)):
+        assert script(*arguments)["parse_arguments"]().out == (harness.ROOT / "build/bench/report").resolve()
 
 
 def test_every_part_has_scenarios_and_large_is_optional(script):

@@ -1,14 +1,12 @@
 """Tests how the baseline is run, and how the report evaluates it and the bounds."""
 
 import os
-import runpy
 import time
 
 import baseline
 import bounds
 import bounds_report
 import duet
-import headline
 import pytest
 from figures import BASELINE, THEM, US
 
@@ -43,24 +41,6 @@ def test_the_metric_counts_only_without_perf() -> None:
 
 def test_every_bound_is_reported() -> None:
     assert list(bounds.SCENARIOS) == [*bounds_report.ITERATIONS, *bounds_report.OTHERS]
-
-
-def test_the_readme_and_the_report_match_the_stored_measurements() -> None:
-    assert not headline.outdated(), "run bench/suite/headline.py --write"
-
-
-def test_the_readme_claims_no_more_than_was_measured() -> None:
-    assert [headline.times(ratio) for ratio in (2.04, 2.49, 6.99)] == ["2", "2.4", "6"]
-    assert headline.claim("{} times", 2.49, [0.99, 2.49, 6.9]) == "- 2.4 times (range: 0.9 to 6).\n"
-    assert not headline.claim("{} times", 0.9, [0.9])
-
-
-def test_a_comparison_with_a_baseline_is_not_published(monkeypatch: pytest.MonkeyPatch) -> None:
-    parse = runpy.run_path(str(headline.ROOT / "bench/run"))["parse_arguments"]
-    for arguments, published in (([], True), (["--baseline", "HEAD"], False)):
-        monkeypatch.setattr("sys.argv", ["run", *arguments])
-        assert (parse().out == headline.REPORT.parent) == published
-    assert BASELINE not in headline.REPORT.read_text()
 
 
 def test_neither_side_gets_ahead_and_loads_have_a_cpu_of_their_own() -> None:

@@ -5,7 +5,7 @@ import pathlib
 from collections.abc import Sequence
 from typing import Any
 
-from figures import THEM, US, Row
+from figures import Row
 from parts import PARTS, part_of
 
 Report = dict[str, Any]
@@ -17,11 +17,7 @@ def empty() -> Report:
 
 def read(directory: pathlib.Path) -> Report:
     path = directory / "report.json"
-    report = json.loads(path.read_text()) if path.exists() else empty()
-    if "parts" not in report:  # Earlier releases describe the whole run at once.
-        facts = {name: report["facts"][name] for name in ("when", "commit", US, THEM, "machine", "rounds")}
-        report["parts"] = {part_of(row["scenario"]): facts for row in report["rows"]}
-    return {key: report[key] for key in empty()}
+    return dict(json.loads(path.read_text())) if path.exists() else empty()
 
 
 def merge(report: Report, part: str, facts: Row, rows: Sequence[Row], duets: Sequence[Row]) -> Report:
@@ -44,8 +40,3 @@ def write(directory: pathlib.Path, report: Report) -> None:
     temporary = directory / "report.json.new"
     temporary.write_text(f'{{"parts": {json.dumps(report["parts"], indent=1)},\n"rows": [\n{rows}],\n"duets": [{duets}]}}\n')
     temporary.replace(directory / "report.json")
-
-
-def kubernetes_targets(directory: pathlib.Path) -> list[Row]:
-    path = directory / "kubernetes.json"
-    return list(json.loads(path.read_text())["targets"]) if path.exists() else []

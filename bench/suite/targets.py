@@ -117,7 +117,7 @@ TARGETS = [
 
 
 def results(rows: Sequence[Row]) -> list[Row]:
-    """Evaluates the targets that were measured. The results have the same keys as the targets in kubernetes.json."""
+    """Evaluates the targets that were measured."""
     found = []
     for target in TARGETS:
         values, reference, release = (rounds_of(rows, target.scenario, name, target.column) for name in (US, target.reference, RELEASE))
@@ -154,8 +154,7 @@ def ratio_text(result: Row) -> str:
 
 
 def limit_text(result: Row) -> str:
-    bound = "most" if result.get("most") is not None else "least"
-    return f"at {bound} " + (share(result[bound]) if result["reference"] and result[bound] < 1 else f"{result[bound]:g}")
+    return "at most " + (share(result["most"]) if result["reference"] and result["most"] < 1 else f"{result['most']:g}")
 
 
 def summary(result: Row) -> str:

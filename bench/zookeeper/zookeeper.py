@@ -9,8 +9,6 @@ import dataclasses
 import datetime
 import json
 import os
-import platform
-import re
 import signal
 import subprocess
 import sys
@@ -21,7 +19,7 @@ from pathlib import Path
 
 import bounds
 import zookeeper_report as report
-from cluster import FSYNC_METRICS, BenchError, Cluster, file_system_of, version_of
+from cluster import FSYNC_METRICS, BenchError, Cluster, file_system_of, machine, version_of
 from ensemble import JAR, Ensemble
 from zookeeper_report import LOADS, Load, Row
 
@@ -146,12 +144,6 @@ def take_turns(sides: list[Side], args: argparse.Namespace) -> report.Rows:
 def first_line(*command: str) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=ROOT, check=False)
     return done.stdout.partition("\n")[0] if done.returncode == 0 else "unknown"
-
-
-def machine(directory: Path) -> str:
-    model = re.search(r"^model name\s*: (.*)$", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
-    gib = int(Path("/proc/meminfo").read_text().split()[1]) >> 20
-    return f"{os.cpu_count()} CPUs ({model[1] if model else 'unknown'}), {gib} GiB, Linux {platform.release()}, {file_system_of(directory)}"
 
 
 def compare(work: Path, args: argparse.Namespace) -> str:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster import BenchError
-from headline import PLACE
+from figures import PLACE
 
 PAGE = Path(__file__).resolve().with_name("zookeeper.md")
 US, THEM = "Fairlead", "ZooKeeper"

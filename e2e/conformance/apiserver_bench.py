@@ -19,6 +19,10 @@ TIMEOUT_SECONDS = 3600
 Samples = dict[str, dict[str, list[float]]]
 
 
+class BenchmarkError(Exception):
+    pass
+
+
 @dataclasses.dataclass(frozen=True)
 class Benchmark:
     package: str
@@ -71,7 +75,7 @@ def measure(benchmark: Benchmark, store: Path, options: argparse.Namespace) -> d
     def milliseconds(pattern: str) -> float:
         found = re.search(pattern, done.stdout, re.M)
         if done.returncode != 0 or not found:
-            sys.exit(f"Benchmark{benchmark.name} failed on {store}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
+            raise BenchmarkError(f"Benchmark{benchmark.name} failed on {store}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
         return float(found[1]) / 1e6
 
     rows = {f"`{benchmark.name}`: {title}": milliseconds(rf"^{case}(?:-\d+)?\s+\d+\s+([\d.]+) ns/op") for title, case in cases.items()}
@@ -112,7 +116,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="runs of each benchmark on each store")
     parser.add_argument("--pods", type=int, default=2000, help="pods in the store")
     parser.add_argument("--dir", type=Path, default=ROOT / "build", help="an existing directory for the stores' data")
-    parser.add_argument("--out", type=Path, default=ROOT / "docs/performance/apiserver.md", help="the report")
+    parser.add_argument("--out", type=Path, default=ROOT / "build/apiserver.md", help="the report")
     options = parser.parse_args()
     if options.rounds < 1:
         parser.error("--rounds must be at least 1")
@@ -137,4 +141,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except BenchmarkError as error:
+        sys.exit(str(error))

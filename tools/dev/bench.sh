@@ -45,19 +45,33 @@ bench_programs() {
 }
 
 bench_kubernetes() {
-  local code=0
   bench_baseline "$@"
   bench_programs fairleadctl fairlead-bench
   go_programs etcd
   say "The Kubernetes workload"
-  ETCD_BIN=$(etcd_bin_dir) python3 -B "$root/bench/kubernetes/kubernetes.py" "$@" || code=$?
-  python3 -B "$root/bench/suite/headline.py" --write # The main report and the README include its published targets.
-  return $code
+  ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/kubernetes/kubernetes.py" "$@"
+}
+
+bench_publish() {
+  local commit suite publish=(python3 -B "$root/bench/published/publish.py" "$@")
+  PYTHONPATH+=:$root/e2e/conformance
+  case " $* " in *" -h "* | *" --help "* | *" --render "*) exec "${publish[@]}" ;; esac
+  commit=$(git -C "$root" rev-parse HEAD)
+  bench_programs fairlead-bench
+  go_programs etcd
+  suite=$(apiserver_dir)
+  apiserver_suite "$suite" etcd3 cacher
+  say "The published comparison with etcd"
+  FAIRLEAD_BUILT_FROM=$commit ETCD_BIN=$(etcd_bin_dir) APISERVER_SUITE=$suite exec "${publish[@]}"
 }
 
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
-  export PYTHONPATH=$root/bench/lib:$root/bench/suite:$root/bench/kubernetes:$root/bench/zookeeper
+  export PYTHONPATH=$root/bench/lib:$root/bench/suite:$root/bench/kubernetes
+  if [ "${1:-}" = publish ]; then
+    bench_publish "${@:2}"
+    return
+  fi
   if [ "${1:-}" = apiserver ]; then
     bench_apiserver "${@:2}"
     return
