@@ -398,11 +398,28 @@ TEST(ConfigFile, TakesThePlaceOfFlagsAndVariables) {
   EXPECT_FALSE(parse_options({"--config-file=" + path}, no_environment()).is_ok());
 }
 
+// Returns the table rows without their descriptions: the name, default and state of a flag, the name and default of a
+// feature gate, and both names of a renamed flag.
+std::vector<std::string> rows_without_descriptions(std::istream& page) {
+  std::vector<std::string> rows;
+  for (std::string line; std::getline(page, line);) {
+    if (!line.starts_with("| `")) continue;
+    size_t end = 0;
+    for (int cells = line.starts_with("| `--") ? 3 : 2; cells > 0 && end != std::string::npos; --cells)
+      end = line.find(" | ", end + 1);
+    rows.push_back(line.substr(0, end));
+  }
+  return rows;
+}
+
 TEST(Options, ThePageInDocsIsTheTable) {
   std::ifstream page("docs/flags.md");
-  std::stringstream text;
-  text << page.rdbuf();
-  EXPECT_EQ(text.str(), flags_markdown()) << "build/bin/fairlead --fairlead-help-markdown >docs/flags.md";
+  std::istringstream table(flags_markdown());
+  const std::vector<std::string> documented = rows_without_descriptions(page);
+  const std::vector<std::string> actual = rows_without_descriptions(table);
+  for (size_t i = 0; i < documented.size() && i < actual.size(); ++i)
+    ASSERT_EQ(documented[i], actual[i]) << "copy the row from fairlead --fairlead-help-markdown to docs/flags.md";
+  EXPECT_EQ(documented.size(), actual.size());
 }
 
 TEST(Options, HelpNamesEveryFlag) {

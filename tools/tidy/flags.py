@@ -1,45 +1,46 @@
 #!/usr/bin/env python3
-"""Every row of docs/flags.md names a test that exists, and at most so many flags have no effect here.
+"""Checks that every flag in docs/flags.md has a test that exists, and that few flags have no effect.
 
-The page itself is compared with the server's table by server/config/options_test.cc. A row's last cell is "FILE: WORDS",
-and the words stand in that file; "e2e/conformance: TestName" is one of etcd's own tests. Prints one line a finding.
+The flag tables of server/config name each flag's test as "FILE: WORDS", where the words occur in that file. "e2e/conformance: TestName"
+is one of etcd's own tests. server/config/options_test.cc compares the page's defaults and states with those tables.
 """
+
+import collections
 import pathlib
 import re
 import sys
 
 NOT_NEEDED_MAX = 15
-ROW = re.compile(r"^\| `--([a-z0-9-]+)` \|(.*)\|\s*$")
+TABLES = "server/config/flags.cc", "server/config/sub_command.cc"
+ROW = re.compile(r"^\| `--([a-z0-9-]+)` \|.*?\| (works|not needed|refused|missing) \|", re.MULTILINE)
+STRING = r'"(?:[^"\\]|\\.)*"'
+# The name of a flag, its kind, its field, its help text and, if there is one, its test.
+ENTRY = re.compile(rf'"([a-z0-9-]+)",\s+(?:Value)?Kind::\w+,[^"]+(?:{STRING}\s*)+(?:,\s*({STRING}))?')
 
 
-def cells(text):
-    return [c.strip().replace("\\|", "|") for c in re.split(r"(?<!\\)\|", text)]
+def check_test(test, read):
+    """Returns what is wrong with a reference to a test, or None."""
+    where, _, words = test.partition(": ")
+    if not words:
+        return "no test"
+    if where == "e2e/conformance":
+        return None if re.fullmatch(r"Test\w+", words) else f"{words} is not a valid test name"
+    if (text := read(where)) is None:
+        return f"there is no {where}"
+    return None if words in text else f"{where} has no test '{words}'"
 
 
-def findings(page, read):
-    out, not_needed, rows = [], 0, 0
-    for line in page.splitlines():
-        match = ROW.match(line)
-        if not match or len(row := cells(match[2])) != 4:
-            continue
-        rows += 1
-        flag, (_, state, _, test) = match[1], row
-        not_needed += state == "not needed"
-        where, _, words = test.partition(": ")
-        if not words:
-            out.append(f"--{flag}: no test")
-        elif where == "e2e/conformance":
-            if not re.fullmatch(r"Test\w+", words):
-                out.append(f"--{flag}: {words} is not a valid test name")
-        elif (text := read(where)) is None:
-            out.append(f"--{flag}: there is no {where}")
-        elif words not in text:
-            out.append(f"--{flag}: {where} has no test '{words}'")
-    if not_needed > NOT_NEEDED_MAX:
+def findings(page, tables, read):
+    rows, entries = ROW.findall(page), ENTRY.findall(tables)
+    out = [f"--{flag}: {error}" for flag, test in entries if (error := check_test(test[1:-1].replace('\\"', '"'), read))]
+    # A member and the proxies can have flags of the same name, each with its own test.
+    unmatched = collections.Counter(flag for flag, _ in rows) - collections.Counter(flag for flag, _ in entries)
+    out += [f"--{flag}: not found in the flag tables" for flag in unmatched]
+    if (not_needed := sum(state == "not needed" for _, state in rows)) > NOT_NEEDED_MAX:
         out.append(f"{not_needed} flags are not needed here, and at most {NOT_NEEDED_MAX} may be")
-    if rows == 0:
+    if not rows:
         out.append("the page has no rows")
-    return rows, out
+    return len(rows), out
 
 
 def main():
@@ -49,7 +50,7 @@ def main():
         path = root / name
         return path.read_text() if path.is_file() else None
 
-    rows, found = findings((root / "docs/flags.md").read_text(), read)
+    rows, found = findings(read("docs/flags.md"), "".join(map(read, TABLES)), read)
     for line in found:
         print(line)
     print(f"{rows} flags, {len(found)} findings")
