@@ -8,15 +8,12 @@ import os
 import pathlib
 import re
 import shutil
-import sys
 import threading
 import time
 
 import pytest
-from harness import ROOT, CallError, Cluster, Member, b64, free_port, programs, request, wait_for
-
-sys.path.append(str(ROOT / "e2e/interop"))
 from grpc_raw import Connection, field
+from harness import ROOT, CallError, Cluster, Member, b64, free_port, programs, request, wait_for
 
 PANIC_EXIT = 2
 BINARY = os.environ.get("FAIRLEAD_FAILPOINTS_BIN", ROOT / "build/failpoints/bin/fairlead")

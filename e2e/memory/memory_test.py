@@ -13,15 +13,12 @@ import re
 import resource
 import socket
 import struct
-import sys
 import urllib.request
 
 import pytest
 from control_group import ControlGroup
-from harness import ROOT, Cluster, Member, b64, call, programs, wait_for
-
-sys.path.append(str(ROOT / "e2e/interop"))
 from grpc_raw import SETTINGS, Connection, field, frame
+from harness import Cluster, Member, b64, call, programs, wait_for
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 EVERYTHING = field(1, "k") + field(2, "l")

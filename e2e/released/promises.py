@@ -212,7 +212,7 @@ class Promises:
 
     @staticmethod
     def metrics(port: int) -> Names:
-        """Returns names and types. e2e/interop/metrics_test.py checks the labels."""
+        """Returns names and types. e2e/interop/observability/metrics_test.py checks the labels."""
         return set(re.findall(r"^# TYPE (\S+ \S+)$", output("curl", "-s", f"http://127.0.0.1:{port}/metrics"), re.MULTILINE))
 
     def resources(self) -> Iterator[str]:

@@ -1,4 +1,4 @@
-// Files written and read back; files damaged byte by byte. That real etcd reads them is e2e/interop/snapshot_test.sh's.
+// Files written and read back; files damaged byte by byte. That real etcd reads them is e2e/interop/storage/snapshot_test.sh's.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -338,7 +338,7 @@ std::string value_of(const std::string& key) {
   return out;
 }
 
-// Values beside etcd's own tool are e2e/interop/utl_test.py's.
+// Values beside etcd's own tool are e2e/interop/cli/utl_test.py's.
 TEST(Bolt, SummaryAndHash) {
   Content c = {{"key", {}}, {"meta", {{"storageVersion", "3.7.0"}, {"finishedCompactRev", revision_key(3)}}}};
   c["key"][revision_key(3)] = value_of("a");

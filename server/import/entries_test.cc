@@ -1,4 +1,4 @@
-// Tests the conversion of entries as etcd 3.5 and 3.7 encode them. e2e/interop/takeover_test.sh covers real WALs.
+// Tests the conversion of entries as etcd 3.5 and 3.7 encode them. e2e/interop/storage/takeover_test.sh covers real WALs.
 #include "server/import/entries.h"
 
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // Imports on a disk that can be cut at every call: what is made is whole or counts as not there, and what is read stays
-// as it is. Databases and logs are made here; those of real etcd are e2e/interop/snapshot_test.sh's.
+// as it is. Databases and logs are made here; those of real etcd are e2e/interop/storage/snapshot_test.sh's.
 #include "server/import/import.h"
 
 #include <gtest/gtest.h>
@@ -589,7 +589,7 @@ TEST(ImportDirectory, AMembersDataWithoutItsManifestIsNotRemoved) {
   EXPECT_EQ(disk.files(), files);
 }
 
-// ---- etcd's v2 store. Real ones are e2e/interop/v2_data_test.py's
+// ---- etcd's v2 store. Real ones are e2e/interop/v2/v2_data_test.py's
 
 std::string v2_request(const std::string& method, const std::string& path, const std::string& more = "") {
   return message({{1, 7}}, method, 2) + message({}, path, 3) + more;

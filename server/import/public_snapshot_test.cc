@@ -1,5 +1,5 @@
 // What a public snapshot holds while compaction is under way, and who gets which state. That real etcd takes it is
-// e2e/interop/snapshot_test.sh's.
+// e2e/interop/storage/snapshot_test.sh's.
 #include "server/import/public_snapshot.h"
 
 #include <gtest/gtest.h>

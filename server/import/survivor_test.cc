@@ -1,5 +1,5 @@
 // Checks that the snapshot of a stopped member has the acknowledged writes, and that its files do not change.
-// e2e/interop/survivor_test.py does the same with real processes.
+// e2e/interop/backups/survivor_test.py does the same with real processes.
 #include "server/import/survivor.h"
 
 #include <gtest/gtest.h>

@@ -47,8 +47,8 @@ sanitize_tests() {
 sanitize_load() {
   local i bench=$bin_dir/fairlead-bench endpoints
   work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-sanitize.XXXXXX")
-  # shellcheck source=../interop/servers.sh
-  . "$root/e2e/interop/servers.sh"
+  # shellcheck source=../../e2e/interop/support/servers.sh
+  . "$root/e2e/interop/support/servers.sh"
   local server=$root/build/$1/bin/fairlead cluster='' client_ports=() peer_ports=() code=0
   for i in 0 1 2; do
     client_ports[i]=$(free_port) peer_ports[i]=$(free_port)

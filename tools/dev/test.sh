@@ -69,9 +69,10 @@ test_sim() {
 interop_setup() {
   go_programs etcd etcd35 etcd36 versitygw
   unpack_packages "$v2_etcd34" etcd-server etcd-client
-  go_own interop/goclient "$root/build/interop-goclient"
+  go_own interop/api/goclient "$root/build/interop-goclient"
 }
-# interop_jobs [FILE] [ARGUMENT...]: adds a job for each test file whose name contains FILE. The arguments are for run_pytest.
+# interop_jobs [FILE] [ARGUMENT...]: adds a job for each test file whose name contains FILE, or whose folder is FILE. The arguments are
+# for run_pytest.
 interop_jobs() {
   local file files options variables=("ETCD_BIN=$(etcd_bin_dir)" "ETCD34_BIN=$v2_etcd34/usr/bin" "ETCD35_BIN=$(module_dir etcd35)"
     "ETCD36_BIN=$(module_dir etcd36)" "VERSITYGW_BIN=$(module_dir versitygw)" "GOCLIENT=$root/build/interop-goclient")
@@ -96,12 +97,12 @@ interop_jobs() {
     done
   fi
 }
-interop_files() {
-  local file directory=$root/e2e/interop
-  for file in "${interop_longest[@]/#/"$directory"/}" "$directory"/{*_test.sh,*_test.py,test_*.py}; do
-    [ ! -f "$file" ] || [[ ${file##*/} != *"$1"* ]] || echo "$file"
+interop_files() (
+  cd "$root/e2e/interop" || exit
+  for file in $(printf '*/%s ' "${interop_longest[@]}") */*_test.sh */*_test.py; do
+    [[ ${file#*/} != *"$1"* && ${file%/*} != "${1%/}" ]] || echo "$PWD/$file"
   done | awk '!seen[$0]++'
-}
+)
 
 test_interop() {
   say "Interop: third-party clients, and comparisons with etcd $etcd_version"

@@ -136,7 +136,7 @@ def mypy(files: list[str], build: pathlib.Path) -> list[str]:
     findings = []
     for folder in sorted({os.path.dirname(name) for name in files}):
         here = [name for name in files if os.path.dirname(name) == folder]
-        modules = os.pathsep.join(str(ROOT / path) for path in dict.fromkeys(["e2e/lib", "e2e/interop", folder]))
+        modules = os.pathsep.join(str(ROOT / path) for path in dict.fromkeys(["e2e/lib", "e2e/interop/support", folder]))
         run = subprocess.run(
             [
                 sys.executable,

@@ -34,7 +34,7 @@ def findings(page, exists, tests):
 
 def main():
     root = pathlib.Path(__file__).resolve().parents[2]
-    files = [*root.glob("server/**/*_test.cc"), *root.glob("e2e/interop/*.sh"), *root.glob("e2e/interop/*.py")]
+    files = [*root.glob("server/**/*_test.cc"), *root.glob("e2e/interop/*/*.sh"), *root.glob("e2e/interop/*/*.py")]
     tests = "\n".join(f.read_text() for f in files)
 
     def exists(name):

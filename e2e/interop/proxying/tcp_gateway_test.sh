@@ -4,14 +4,14 @@
 # mistakes. Runs in a network and mount namespace of its own, so that it has port 53 and /etc/resolv.conf to itself.
 # Needs FAIRLEAD_BIN, ETCD_BIN as etcdctl_test.sh does. One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 if [ -z "${FAIRLEAD_ISOLATED:-}" ]; then
   user=()
   unshare --net --mount true 2>/dev/null || user=(--map-root-user)
   FAIRLEAD_ISOLATED=1 exec unshare "${user[@]}" --net --mount "${BASH_SOURCE[0]}" "$@"
 fi
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-tcp-gateway.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT

@@ -3,9 +3,9 @@
 # Needs FAIRLEAD_BIN (folder with fairlead) and ETCD_BIN (folder with etcd and etcdctl).
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 etcdctl=$ETCD_BIN/etcdctl
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-space.XXXXXX")

@@ -3,15 +3,15 @@
 # docs/flags.md names the cases. Needs FAIRLEAD_BIN and ETCD_BIN as etcdctl_test.sh does.
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-flags.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 binary_of() { if [ "$1" = etcd ]; then echo "$ETCD_BIN/etcd"; else echo "$FAIRLEAD_BIN/fairlead"; fi; }
 ctl() { "$ETCD_BIN/etcdctl" --endpoints="127.0.0.1:$client_port" --command-timeout=5s "$@"; }
-raw() { python3 "$root/e2e/interop/h2raw.py" "$1" "$client_port" "${@:2}"; }
+raw() { python3 "$root/e2e/interop/support/h2raw.py" "$1" "$client_port" "${@:2}"; }
 metric() { curl -sf "http://127.0.0.1:$client_port/metrics" | grep -E "^$1"; }
 
 # check NAME COMMAND...

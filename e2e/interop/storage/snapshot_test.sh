@@ -3,10 +3,10 @@
 # Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl) and ETCD_BIN (folder with etcd, etcdctl and etcdutl).
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
-. "$root/e2e/interop/history.sh"
+. "$root/e2e/interop/support/servers.sh"
+. "$root/e2e/interop/storage/history.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 restore=("$FAIRLEAD_BIN/fairleadctl" snapshot restore)

@@ -4,12 +4,12 @@
 # and ETCD_BIN (the directory with etcd and etcdctl), and builds the older etcd versions. Prints one line per case, then
 # "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
 . "$root/tools/dev/go.sh"
-. "$root/e2e/interop/servers.sh"
-. "$root/e2e/interop/history.sh"
-. "$root/e2e/interop/older_etcds.sh"
+. "$root/e2e/interop/support/servers.sh"
+. "$root/e2e/interop/storage/history.sh"
+. "$root/e2e/interop/storage/older_etcds.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 etcdctl=$ETCD_BIN/etcdctl

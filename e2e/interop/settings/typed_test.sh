@@ -3,9 +3,9 @@
 # first start, files saved on Windows, and commands written for other container images. Needs FAIRLEAD_BIN (the
 # directory with fairlead and fairleadctl). Prints one line per case, then "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-typed.XXXXXX")

@@ -3,9 +3,9 @@
 # ended; and that nothing is on the disk when a start fails for its flags or addresses.
 # Needs FAIRLEAD_BIN and ETCD_BIN as etcdctl_test.sh does. One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-logs.XXXXXX")

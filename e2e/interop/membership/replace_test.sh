@@ -2,9 +2,9 @@
 # Tests `fairleadctl member replace` on real members, including members that are killed during the replacement. Needs
 # FAIRLEAD_BIN (the directory with fairlead and fairleadctl). Prints one line per case, then "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-replace.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT

@@ -4,9 +4,9 @@
 # Needs FAIRLEAD_BIN (folder with fairlead), ETCD_BIN (folder with etcd, etcdctl and etcdutl) and GOCLIENT (a program).
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 etcdctl=$ETCD_BIN/etcdctl

@@ -291,7 +291,7 @@ def test_message_limits(work, backend):
 
 
 def h2raw(proxy, *args):
-    return run(sys.executable, "-B", ROOT / "e2e/interop/h2raw.py", args[0], proxy.port, *args[1:], code=None).stdout.strip()
+    return run(sys.executable, "-B", ROOT / "e2e/interop/support/h2raw.py", args[0], proxy.port, *args[1:], code=None).stdout.strip()
 
 
 def test_max_concurrent_streams(work, backend):

@@ -5,9 +5,9 @@
 # seeing them.
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 . "$root/tools/dev/common.sh"
-. "$root/e2e/interop/servers.sh"
+. "$root/e2e/interop/support/servers.sh"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-lease.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
