@@ -10,7 +10,7 @@
 namespace fairlead::dns {
 
 Result<std::vector<SrvRecord>> look_up_srv(const std::string& name) {
-  struct __res_state state {};
+  struct __res_state state{};
   if (res_ninit(&state) != 0) return unavailable("cannot initialize the DNS resolver");
   std::string answer(NS_MAXMSG, '\0');
   const int size =

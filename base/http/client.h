@@ -26,7 +26,7 @@ struct Pem {
 };
 
 struct Options {
-  Pem ca = {};  // If empty, the system's CAs are trusted; otherwise only these.
+  Pem ca = {};                      // If empty, the system's CAs are trusted; otherwise only these.
   bool trust_ca_directory = false;  // Also trusts the system's directory of CAs when `ca` is set.
   Pem certificate = {}, key = {};
   std::string server_name = {};  // Replaces the URL's host for SNI and certificate verification.

@@ -53,8 +53,8 @@ class SnapshotVerifier : public Sink {
 
  private:
   Sink& next_;
-  Sha256 sha_;         // covers everything except tail_
-  std::string tail_;   // the last 32 bytes, which may be the checksum
+  Sha256 sha_;          // covers everything except tail_
+  std::string tail_;    // the last 32 bytes, which may be the checksum
   std::string sha256_;  // in hexadecimal
   uint64_t bytes_ = 0;
 };

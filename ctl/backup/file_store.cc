@@ -140,7 +140,7 @@ Result<std::vector<Object>> files_below(const std::string& dir) {
     // Unreadable subdirectories, such as a volume's "lost+found", are skipped.
     for (fs::directory_iterator at(current, fs::directory_options::skip_permission_denied, error), end;
          !error && at != end; at.increment(error)) {
-      struct stat info {};
+      struct stat info{};
       if (stat(at->path().c_str(), &info) != 0) continue;  // removed concurrently
       if (S_ISDIR(info.st_mode)) pending.insert(at->is_symlink(error) ? pending.end() : pending.begin(), at->path());
       if (!S_ISREG(info.st_mode)) continue;
@@ -162,7 +162,7 @@ Result<std::vector<Object>> FileStore::list(const std::string& dir) {
 }
 
 Result<std::optional<Object>> FileStore::find(const std::string& name) {
-  struct stat info {};
+  struct stat info{};
   if (stat(path_of(name).c_str(), &info) != 0) {
     if (errno == ENOENT || errno == ENOTDIR) return std::optional<Object>();
     return file_error("stat " + path_of(name), errno);

@@ -13,7 +13,7 @@ constexpr size_t kKeyIdBytes = 4;
 
 struct Key {
   std::string bytes;
-  std::string id() const;  // a fingerprint of kKeyIdBytes raw bytes that does not reveal the key
+  std::string id() const;       // a fingerprint of kKeyIdBytes raw bytes that does not reveal the key
   std::string id_text() const;  // id() in hexadecimal
 };
 

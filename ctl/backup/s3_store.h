@@ -53,7 +53,7 @@ class S3Store : public Store {
     std::string query = {};  // encoded and sorted
     http::Headers headers = {};
     std::string_view body = {};
-    uint64_t reply_bytes = 0;  // the expected size of the response body
+    uint64_t reply_bytes = 0;   // the expected size of the response body
     bool long_running = false;  // the server may take minutes to respond
   };
   struct Outcome {

@@ -53,7 +53,7 @@ class Session {
   std::chrono::nanoseconds ttl_{};
   std::string key_;
   std::atomic<Deadline> expiry_{};
-  std::atomic<bool> revoked_{false};  // the lease or the key is gone
+  std::atomic<bool> revoked_{false};              // the lease or the key is gone
   std::atomic<bool> predecessor_deleted_{false};  // the key just ahead of key_ in the queue is gone
 };
 

@@ -32,8 +32,8 @@ class WatchStream {
   struct Watch {
     pb::WatchCreateRequest request;  // start_revision advances as events are delivered
     Handler handler;
-    std::optional<int64_t> id;  // assigned by the server, for the current stream
-    int64_t progress = 0;       // the last revision that the server reported as complete
+    std::optional<int64_t> id;    // assigned by the server, for the current stream
+    int64_t progress = 0;         // the last revision that the server reported as complete
     pb::WatchResponse fragments;  // the parts of a fragmented response received so far
   };
 
@@ -49,8 +49,8 @@ class WatchStream {
   std::mutex mutex_;
   std::list<Watch> watches_;
   grpc::ClientReaderWriter<pb::WatchRequest, pb::WatchResponse>* stream_ = nullptr;
-  bool creating_ = false;      // the first watch without an ID waits for the server's response
-  bool token_is_new_ = false;  // no watch has been accepted since the last authentication
+  bool creating_ = false;          // the first watch without an ID waits for the server's response
+  bool token_is_new_ = false;      // no watch has been accepted since the last authentication
   bool progress_received_ = true;  // the last progress request was answered; if not, poll_progress() backs off
   std::vector<std::function<void(int64_t)>> progress_waiters_;
 };

@@ -15,7 +15,7 @@ struct Request {
   Parameters query;
   std::string body, content_type;
   bool at_most_once = false;  // the request is not idempotent
-  bool secret = false;  // the body has a password
+  bool secret = false;        // the body has a password
 
   bool is_watch() const { return query.contains("wait"); }
 };

@@ -23,7 +23,7 @@ inline constexpr const char* kLabelSchedule = "fairlead.io/schedule";  // the sc
 // never selected as the newest backup.
 inline constexpr const char* kLabelRestore = "fairlead.io/restore";
 
-plan::Task task_of(const kube::Json& job);  // Returns the kind of work that the Job does.
+plan::Task task_of(const kube::Json& job);                                // Returns the kind of work that the Job does.
 std::string store_url(const kube::Json& store, const std::string& path);  // `path` is relative to PREFIX.
 
 // Returns the endpoints to back up from, with followers first to spare the leader. If the cluster has no quorum, the

@@ -9,10 +9,10 @@
 namespace fairlead::ops {
 
 struct Outcome {
-  Status status;            // Errors are retried with backoff.
+  Status status;                 // Errors are retried with backoff.
   int64_t requeue_after_ms = 0;  // Requeue delay. It is -1 if the cluster no longer exists.
   bool acted = false;            // The reconciliation changed a Kubernetes object or the cluster.
-  std::string action;  // name of the attempted action, if any
+  std::string action;            // name of the attempted action, if any
 };
 
 // True for API server rejections that persist until a quota, policy or permission is changed.

@@ -247,10 +247,8 @@ TEST(HttpWatch, StopIsPromptEvenBeforeTheAnswer) {
     stop.request_stop();
   });
   const auto start = std::chrono::steady_clock::now();
-  EXPECT_EQ(api->watch(
-                   gvr::kConfigMaps, {}, [](WatchEvent) { return true; }, stop.get_token())
-                .code(),
-            Code::kCancelled);
+  EXPECT_EQ(
+      api->watch(gvr::kConfigMaps, {}, [](WatchEvent) { return true; }, stop.get_token()).code(), Code::kCancelled);
   EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(5'000));
   stopper.join();
 }

@@ -9,7 +9,7 @@
 namespace fairlead::kube {
 
 Status ReloadedFile::refresh() {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path_.c_str(), &info) != 0) return io_error("cannot read " + path_, errno);
   // Taken before reading: a change meanwhile is seen the next time.
   const std::tuple<uint64_t, int64_t, int64_t> stamp{

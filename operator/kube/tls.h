@@ -25,8 +25,8 @@ class TlsSource {
  private:
   Status reload();
 
-  std::mutex mutex_;      // guards all other members
-  http::Options latest_;  // not validated yet
+  std::mutex mutex_;                                        // guards all other members
+  http::Options latest_;                                    // not validated yet
   std::vector<std::pair<ReloadedFile, http::Pem*>> files_;  // each file and the field of latest_ that it fills
   std::shared_ptr<const http::Options> valid_;              // the last options that passed validation
 };

@@ -16,6 +16,6 @@ struct Diagnosis {
 std::optional<Diagnosis> stale_status(const Target& target);
 std::optional<Diagnosis> diagnose(const Target& target);  // nullopt if the cluster is healthy
 bool is_abnormal(const Json& condition);                  // whether this status condition indicates a problem
-std::string schedule_problem(const Json& schedule);  // empty if the backup schedule is healthy
+std::string schedule_problem(const Json& schedule);       // empty if the backup schedule is healthy
 
 }  // namespace fairlead::kubectl

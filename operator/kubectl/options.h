@@ -24,7 +24,7 @@ struct RestoreOptions {
   // The source is `backup` (a FairleadBackup), `path` (in the backup store) or `data_volume` (a member's PVC). `users`
   // is "Keep" or "Reset", and applies to the snapshot's etcd users and roles.
   std::string backup, path, data_volume, users;
-  std::string time, timeline;            // These and `revision` select a point in an archive.
+  std::string time, timeline;  // These and `revision` select a point in an archive.
   std::optional<int64_t> revision;
   std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;

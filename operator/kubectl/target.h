@@ -30,7 +30,7 @@ inline const kube::WriteOptions kPluginWriteOptions{.field_manager = "kubectl-fa
 struct Target {
   kube::Api& api;
   std::string server, ns, name;  // the API server's URL, and the cluster's namespace and name
-  Json cluster;  // read when the command started
+  Json cluster;                  // read when the command started
 
   std::string description() const { return "cluster " + ns + "/" + name + " on " + server; }
   // Lists the cluster's objects. Custom resources are selected by spec.clusterRef, built-in resources by label.

@@ -19,8 +19,7 @@ std::string table(const Rows& rows) {
   for (const auto& row : rows) {
     for (size_t i = 0; i < row.size(); i++) {
       std::string cell = row[i].empty() ? "-" : row[i];
-      std::replace_if(
-          cell.begin(), cell.end(), [](unsigned char c) { return c < ' '; }, ' ');
+      std::replace_if(cell.begin(), cell.end(), [](unsigned char c) { return c < ' '; }, ' ');
       if (i + 1 < row.size()) cell.resize(widths[i] + 2, ' ');
       text += cell;
     }

@@ -35,9 +35,8 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
   static const std::set<std::string> kCommands = {"snapshot", "get",    "put",       "del",        "endpoint",
                                                   "member",   "status", "replicate", "switchover", "promote"};
   if (words.size() > 1 && kCommands.contains(words[1])) return sandbox.node.bin_directory / "fairleadctl";
-  return Status(Code::kPermissionDenied,
-                "local mode runs only the commands " + join(kCommands, ", ") + " of " + name +
-                    "; the command must come before any flag");
+  return Status(Code::kPermissionDenied, "local mode runs only the commands " + join(kCommands, ", ") + " of " + name +
+                                             "; the command must come before any flag");
 }
 
 // Only variables that Fairlead reads are passed, because LD_PRELOAD, OPENSSL_CONF and many others load code.

@@ -79,7 +79,7 @@ Status sync_files(const Path& directory, Files& present, const Files& desired) {
 Descriptor open_to_read(const Path& path) { return Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC)); }
 
 uint64_t size_of(const Descriptor& file) {
-  struct stat status {};
+  struct stat status{};
   return ::fstat(file.get(), &status) == 0 ? status.st_size : 0;
 }
 

@@ -24,7 +24,7 @@ class Probe {
   std::string ip_;
   int port_;
   State state_ = State::kUnknown;
-  int64_t successes_ = 0, failures_ = 0;  // consecutive results
+  int64_t successes_ = 0, failures_ = 0;           // consecutive results
   Clock::time_point next_request_, next_failure_;  // the earliest times to send a request and to count a failure
   std::future<bool> request_;
 };

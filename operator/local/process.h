@@ -19,8 +19,8 @@ struct Launch {
   std::vector<std::string> arguments;    // including argv[0]
   std::vector<std::string> environment;  // NAME=value; nothing is inherited
   Path directory;                        // the working directory
-  Path log;                    // standard output and error
-  std::vector<Path> writable;  // the only directories that the process may write to
+  Path log;                              // standard output and error
+  std::vector<Path> writable;            // the only directories that the process may write to
 };
 
 // Returns whether the kernel enforces Launch::writable, which requires Landlock (Linux 5.19 or later).

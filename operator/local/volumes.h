@@ -22,7 +22,7 @@ class Volumes {
   struct Volume {
     Path path;
     bool writable = false;
-    Files files;  // the contents of a Secret or ConfigMap
+    Files files;              // the contents of a Secret or ConfigMap
     uint64_t generation = 0;  // counts the updates of `files`; each one gets a new directory
   };
   const Volume* find(const std::string& name) const;  // null if there is no such volume

@@ -31,16 +31,16 @@ struct Certificates {
   std::vector<std::string> authorities;  // IDs of the CAs, generated or provided, whose certificates should be in use
   bool generates_ca = false;             // spec.tls.mode is Auto.
   OwnedObject ca_secret;
-  int64_t ca_rotation_ms = 0;    // when the CA must be rotated
-  std::string requested_by;      // UID of the FairleadOperation (a user's request) that rotated to this CA
-  OwnedObject request;           // the cert-manager Certificate
+  int64_t ca_rotation_ms = 0;     // when the CA must be rotated
+  std::string requested_by;       // UID of the FairleadOperation (a user's request) that rotated to this CA
+  OwnedObject request;            // the cert-manager Certificate
   bool request_outdated = false;  // The Certificate is missing or differs from the spec.
 
   OwnedObject members;             // the Secret that member pods mount
   std::vector<TrustedCa> trusted;  // the members' trust bundle
-  int64_t in_use_since_ms = 0;  // when the members switched to certificates from the current CA
-  int64_t due_ms = 0;          // renewal time; 0 if the certificate must be replaced immediately
-  int64_t ends_ms = 0;         // when the member certificate expires
+  int64_t in_use_since_ms = 0;     // when the members switched to certificates from the current CA
+  int64_t due_ms = 0;              // renewal time; 0 if the certificate must be replaced immediately
+  int64_t ends_ms = 0;             // when the member certificate expires
 
   OwnedObject clients;  // the Secret for client applications
   bool clients_up_to_date = false;

@@ -78,7 +78,7 @@ bool unprotect(Round& r, const Volume& volume);  // Restores the original reclai
 
 // rollout.cc: which spec each member's pod is made from
 void change_pod_spec(Journal& journal, const Target& spec);  // Records `spec` as the rolling update's goal.
-void record_updated_members(Round& r);  // Records which members are ready with the new spec.
+void record_updated_members(Round& r);                       // Records which members are ready with the new spec.
 // Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
 bool begin_member_update(Round& r, const JournalMember& m);
 void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.

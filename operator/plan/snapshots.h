@@ -33,7 +33,7 @@ struct Snapshot {
   bool restored = false;  // The snapshot has been restored. Only then are the following fields set.
   int64_t keys = 0;       // number of restored keys
   int64_t hash = 0;       // HashKV of the restored data
-  int64_t skipped = 0;  // number of newer backups skipped as damaged
+  int64_t skipped = 0;    // number of newer backups skipped as damaged
 
   bool operator==(const Snapshot&) const = default;
 };
@@ -52,11 +52,11 @@ struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   Task task = Task::kSave;
   TaskState state;  // While waiting, the message describes any problem with the pod.
   TimeMs finished_ms = 0;
-  Snapshot snapshot;       // set when the Job has succeeded
-  int64_t data_bytes = 0;  // size of the restored data, as counted for the quota
+  Snapshot snapshot;          // set when the Job has succeeded
+  int64_t data_bytes = 0;     // size of the restored data, as counted for the quota
   bool auth_enabled = false;  // The restored data has authentication enabled.
-  bool has_v2 = false;   // The snapshot has v2 API writes, which do not raise the revision.
-  bool no_data = false;  // The Job searched the backup store and found no backup with v3 keys.
+  bool has_v2 = false;        // The snapshot has v2 API writes, which do not raise the revision.
+  bool no_data = false;       // The Job searched the backup store and found no backup with v3 keys.
 };
 
 // A FairleadRestore.
@@ -71,8 +71,8 @@ struct RestoreRequest {
   bool safety_backup = true;         // Back up the current data before replacing it.
   bool allow_other_cluster = false;  // Accept a snapshot from a different cluster.
   int64_t revision_bump = 0;         // amount added to the revision, as with etcdutl's --bump-revision
-  bool newest = false;     // No path is specified, so the newest backup is used.
-  TaskState source;        // kDone once the snapshot's location is resolved
+  bool newest = false;               // No path is specified, so the newest backup is used.
+  TaskState source;                  // kDone once the snapshot's location is resolved
   std::string source_uid;  // If the source is a volume, the UID of the cluster that owned that volume; otherwise empty.
   bool has_store = false;  // A store is available for the backup taken before the restore.
   std::string id;          // spec.id; a restore is skipped if one with this ID has completed.

@@ -21,7 +21,7 @@ Node node_of(const Observed& o, const JournalMember& m) {
 }
 
 // `domain` is Node::name or Node::zone. A member that is being added does not count.
-int members_in(const Observed& o, const Node& node, std::string Node::*domain) {
+int members_in(const Observed& o, const Node& node, std::string Node::* domain) {
   const Journal& journal = o.cluster.journal;
   if ((node.*domain).empty()) return 0;
   return static_cast<int>(std::count_if(journal.members.begin(), journal.members.end(), [&](const JournalMember& m) {
@@ -33,7 +33,7 @@ int members_in(const Observed& o, const Node& node, std::string Node::*domain) {
 
 // A move improves the balance of nodes, or else that of zones, so moves come to an end.
 bool is_better(const Observed& o, const Node& from, const Node& to) {
-  const auto gain = [&](std::string Node::*domain) {
+  const auto gain = [&](std::string Node::* domain) {
     return members_in(o, from, domain) - members_in(o, to, domain) - 1;
   };
   return gain(&Node::name) > 0 || (gain(&Node::name) == 0 && !to.zone.empty() && gain(&Node::zone) > 0);

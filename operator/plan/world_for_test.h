@@ -22,7 +22,7 @@ class World {
 
   std::set<std::string> seen_actions;  // names of the actions that the planner chose
   bool deleted = false;                // The simulated user deleted the cluster.
-  int replaced = 0;  // members removed other than by scaling down
+  int replaced = 0;                    // members removed other than by scaling down
 
  private:
   struct MemberEntry {
@@ -108,15 +108,15 @@ class World {
   uint64_t last_operation_ = 0;                    // sequence number of the last applied membership change
   std::vector<MemberEntry> list_;                  // the member list; empty before the first start
   std::map<std::string, std::string> data_owner_;  // name of the member whose data a volume has, by volume UID
-  std::set<std::string> has_written_;         // members that ever had data
-  std::set<std::string> destroyed_;           // volumes that are gone with their data
+  std::set<std::string> has_written_;              // members that ever had data
+  std::set<std::string> destroyed_;                // volumes that are gone with their data
   std::string leader_;
-  std::map<std::string, Transport> peer_transport_;  // peer protocol by pod UID
+  std::map<std::string, Transport> peer_transport_;   // peer protocol by pod UID
   std::map<std::string, std::string> required_zone_;  // required zone by pod UID; empty for any zone
-  bool volumes_grow_ = true;                       // The storage class supports expansion.
-  std::map<std::string, std::string> zone_;        // zone by volume UID
-  std::map<std::string, int> registered_;          // cluster size by discovery token
-  std::string foreign_member_;                     // a member that reports another cluster's ID
+  bool volumes_grow_ = true;                          // The storage class supports expansion.
+  std::map<std::string, std::string> zone_;           // zone by volume UID
+  std::map<std::string, int> registered_;             // cluster size by discovery token
+  std::string foreign_member_;                        // a member that reports another cluster's ID
 };
 
 }  // namespace fairlead::plan

@@ -37,8 +37,8 @@ class BackupChecker {
 
   ObjectsByResource& objects_;
   const Expect expect_;
-  std::map<std::string, Json> restored_;    // restore Job results by claim name
-  std::map<std::string, int> run_counts_;   // how often each restore (by UID) ran or backup (by name) was created
+  std::map<std::string, Json> restored_;   // restore Job results by claim name
+  std::map<std::string, int> run_counts_;  // how often each restore (by UID) ran or backup (by name) was created
 };
 
 }  // namespace fairlead::apisim

@@ -17,8 +17,7 @@ ObjectKey pod_key(const TestWorld& w, size_t i) { return {kKey.ns, w.member(i)};
 
 // ---- the same manifest again ----
 
-void apply_again(
-    TestWorld& w, kube::Propagation propagation, const std::function<void()>& between = [] {}) {
+void apply_again(TestWorld& w, kube::Propagation propagation, const std::function<void()>& between = [] {}) {
   const Json spec = kube::at(*w.server.find(kClusters, kKey), {"spec"});
   w.user(Verb::kDelete, kClusters, {}, kKey, propagation);
   rest(w);

@@ -95,13 +95,13 @@ class RaftMembers : public member::Client {
   void choose_change_faults(ChooseFault choose, std::function<void()> crash);
 
   // ---- for assertions ----
-  uint64_t changes() const { return changes_; }        // calls of change() since the faults were set
-  uint64_t faults_hit() const { return faults_hit_; }  // calls that had a fault injected
+  uint64_t changes() const { return changes_; }                         // calls of change() since the faults were set
+  uint64_t faults_hit() const { return faults_hit_; }                   // calls that had a fault injected
   int restarts_without_data() const { return restarts_without_data_; }  // members started after losing their data
-  uint64_t committed_writes() const;                   // acknowledged to the clients of all clusters
-  uint64_t lost_writes() const;                        // acknowledged writes missing on a voter; must be 0
-  bool auth_enabled() const;                           // true if any running cluster has authentication enabled
-  bool is_ready(const Json& pod) const;                // like /readyz: a voter in a cluster with a quorum
+  uint64_t committed_writes() const;                                    // acknowledged to the clients of all clusters
+  uint64_t lost_writes() const;          // acknowledged writes missing on a voter; must be 0
+  bool auth_enabled() const;             // true if any running cluster has authentication enabled
+  bool is_ready(const Json& pod) const;  // like /readyz: a voter in a cluster with a quorum
   bool is_leader(const ObjectKey& pod) const;
 
  private:
@@ -160,8 +160,8 @@ class RaftMembers : public member::Client {
   member::SilenceLog silences_;                                 // how long each member has been unresponsive
   std::map<ObjectKey, std::unique_ptr<Container>> containers_;  // by pod
   std::map<std::string, std::shared_ptr<MemberData>> volumes_;  // by the claim's UID
-  std::map<std::string, Registry> registries_;  // by token
-  std::set<MemberId> had_data_;                 // members that ever had a data directory
+  std::map<std::string, Registry> registries_;                  // by token
+  std::set<MemberId> had_data_;                                 // members that ever had a data directory
   std::map<ObjectKey, MemberFaults> faults_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion

@@ -30,7 +30,7 @@ struct RaftMembers::Container {
   std::string certificates_version;                         // version of the mounted Secret
   int64_t certificates_ms = 0;                              // when the node last refreshed the Secret
   bool awaits_discovery = false;                            // Discovery is incomplete and will be retried.
-  bool changed = false;  // The pod's status needs an update.
+  bool changed = false;                                     // The pod's status needs an update.
 };
 
 }  // namespace fairlead::apisim

@@ -34,8 +34,8 @@ struct ClusterState {
 struct MemberData {
   MemberId id;
   ClusterId cluster;
-  std::string token;  // initial cluster token
-  StoreId store;      // The store ID identifies this data directory, so that peers can detect data loss.
+  std::string token;     // initial cluster token
+  StoreId store;         // The store ID identifies this data directory, so that peers can detect data loss.
   uint64_t starts = 0;   // number of process starts
   bool joining = false;  // The member is waiting for its first snapshot.
   raft::HardState hard;

@@ -23,11 +23,11 @@ struct MemberSettings {
   std::vector<std::string> peer_urls;  // sorted; --initial-advertise-peer-urls
   std::vector<std::string> client_urls;
   std::map<std::string, std::vector<std::string>> initial_cluster;  // peer URLs by member name
-  std::string token;  // --initial-cluster-token
+  std::string token;                                                // --initial-cluster-token
   // Discovery settings, which are empty for a static bootstrap.
   std::string discovery_srv, discovery_token;
   size_t discovery_srv_size = 0;  // number of members expected in the SRV records
-  bool is_new = true;  // --initial-cluster-state=new
+  bool is_new = true;             // --initial-cluster-state=new
   Schemes peers, clients;
   std::string survivor_claim;  // The init container restores from this PVC, whose member survived a quorum loss.
 

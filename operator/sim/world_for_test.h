@@ -42,7 +42,7 @@ struct TestWorld {
   // Reconciles until nothing changes. Returns false if the cluster does not converge.
   bool drive();
   void drive_rounds(int count);  // Calls round() `count` times.
-  ops::Outcome round();  // Reconciles once, then advances the simulation.
+  ops::Outcome round();          // Reconciles once, then advances the simulation.
   ops::Outcome reconcile(const ObjectKey& key);
 
   std::string member(size_t i) const;  // name of the i-th member that the operator recorded in status.intent

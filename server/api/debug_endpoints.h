@@ -45,7 +45,7 @@ class DebugEndpoints {
   telemetry::RequestLog& requests_;
   DebugOptions options_;
   size_t symbol_requests_ = 0;  // symbol requests in progress
-  Lifetime lifetime_;  // disables pending callbacks on destruction
+  Lifetime lifetime_;           // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api

@@ -23,7 +23,7 @@ struct HttpOptions {
   gateway::GatewayOptions gateway;
   std::set<std::string> cors;            // allowed origins; empty or "*" allows all
   std::set<std::string> host_whitelist;  // allowed hosts of requests without TLS; empty or "*" allows all
-  EndpointHandler serve_v2;  // may be empty
+  EndpointHandler serve_v2;              // may be empty
 };
 
 class HttpEndpoints {

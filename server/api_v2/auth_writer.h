@@ -40,7 +40,7 @@ class AuthWriter {
   io::Loop& loop_;
   node::Node& node_;
   std::deque<Change> changes_;
-  AuthPlan plan_;  // for the change at the front of the queue
+  AuthPlan plan_;      // for the change at the front of the queue
   Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 

@@ -59,9 +59,9 @@ class Stats {
   int64_t leader_start_time_;  // when the leader last changed, in Unix nanoseconds
   io::Nanos leader_since_;     // the same moment on the event loop's clock
   Index last_index_;           // the last Raft log index at the previous sample
-  Traffic total_;  // byte counts are updated by sample_transport()
-  Traffic newer_;  // a recent sample of total_, which later replaces older_
-  Traffic older_;  // rates are computed from the difference between total_ and this sample
+  Traffic total_;              // byte counts are updated by sample_transport()
+  Traffic newer_;              // a recent sample of total_, which later replaces older_
+  Traffic older_;              // rates are computed from the difference between total_ and this sample
   std::map<MemberId, Latency> latencies_;
   uint64_t hook_;  // the ID of the callback that runs in each loop iteration
 };

@@ -54,7 +54,7 @@ class Rendezvous {
   void at(io::Nanos time, std::function<void()> action);  // Schedules the next step.
   void finish(Result<PeerMap> result);
 
-  io::World world_;  // event loop, network, disk and logger
+  io::World world_;                     // event loop, network, disk and logger
   std::unique_ptr<Registry> registry_;  // the client of the discovery service
   std::optional<Candidate> candidate_;  // this server's name and peer URLs
   std::optional<Claim> claim_;          // a marker file that ties the registration to this data directory

@@ -86,14 +86,13 @@ class V2Registry final : public Registry {
   }
 
   void create(const Entry& entry, Done done) override {
-    send(
-        "PUT", "/" + entry.id + "?prevExist=false", "value=" + percent_encode(entry.contents), timeout_,
-        [this, done, id = entry.id](const Result<net::HttpResponse>& response) {
-          Result<V2Response> parsed = check_response(response, {kNodeExists});
-          if (!parsed.is_ok() || parsed->error == 0) return done(parsed.status());
-          done({Code::kAlreadyExists, "discovery: found duplicate id: " + token() + "/" + id +
-                                          " exists but is not a member registration. Use a new token"});
-        });
+    send("PUT", "/" + entry.id + "?prevExist=false", "value=" + percent_encode(entry.contents), timeout_,
+         [this, done, id = entry.id](const Result<net::HttpResponse>& response) {
+           Result<V2Response> parsed = check_response(response, {kNodeExists});
+           if (!parsed.is_ok() || parsed->error == 0) return done(parsed.status());
+           done({Code::kAlreadyExists, "discovery: found duplicate id: " + token() + "/" + id +
+                                           " exists but is not a member registration. Use a new token"});
+         });
   }
 
   void wait(uint64_t index, Done done) override {

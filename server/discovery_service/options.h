@@ -22,7 +22,7 @@ struct Options {
   size_t size_max = 9;  // the largest cluster size that a token may have
 
   // These limits apply to each member of the cluster that hosts the service.
-  size_t writes_max = 1024;  // proposed but not yet applied
+  size_t writes_max = 1024;   // proposed but not yet applied
   size_t waits_max = 10'000;  // open long polls and watches
   size_t waits_per_token_max = 256;
   io::Nanos wait_time_max = 600 * io::kSecond;  // A long poll or watch ends after this time; live clients retry.

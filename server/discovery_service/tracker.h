@@ -51,9 +51,9 @@ class Tracker {
   Waits& waits_;  // the open long polls and watches
   const bool dedicated_;
   std::set<std::string, std::less<>> tokens_, leftovers_;
-  uint64_t index_ = 0;  // the last index of the tree that was processed
+  uint64_t index_ = 0;      // the last index of the tree that was processed
   uint64_t turn_hook_ = 0;  // the ID of the callback that runs in each loop iteration
-  Lifetime lifetime_;  // disables pending callbacks on destruction
+  Lifetime lifetime_;       // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::discovery_service

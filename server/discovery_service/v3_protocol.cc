@@ -122,8 +122,7 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
     if (old && old->value == entry.value) return succeed(true);
     reject(call, {Reason::kDuplicateId, "member " + entry.member_id + " has registered with another name or peer URL"});
   };
-  registry_.add_entry(
-      entry, [succeed](const v2::Event&) { succeed(false); }, rejected);
+  registry_.add_entry(entry, [succeed](const v2::Event&) { succeed(false); }, rejected);
 }
 
 void V3Protocol::reject(const net::CallRef& call, const Rejection& rejection) {

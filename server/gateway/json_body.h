@@ -12,7 +12,7 @@
 
 namespace fairlead::gateway {
 
-constexpr size_t kJsonPieceBytes = 48 << 10;     // A piece may exceed this by one key and value.
+constexpr size_t kJsonPieceBytes = 48 << 10;        // A piece may exceed this by one key and value.
 constexpr size_t kJsonBufferedBytesMax = 64 << 10;  // Encoded responses up to this size are not streamed.
 
 // The concatenation of `parts` must be one protobuf response encoded by this server, with its fields in order. Returns

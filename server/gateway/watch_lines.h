@@ -48,9 +48,9 @@ class WatchLines {
 
   io::Loop& loop_;
   std::function<bool(size_t)> has_space_;
-  io::Nanos iteration_ = 0;  // the time of the loop iteration that iteration_bytes_ belongs to
+  io::Nanos iteration_ = 0;     // the time of the loop iteration that iteration_bytes_ belongs to
   size_t iteration_bytes_ = 0;  // the size of the lines created in that iteration
-  Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events
+  Table events_, lines_;        // separate, so that the lines of many watch IDs do not evict the events
   uint64_t events_encoded_ = 0;
   bool expiry_scheduled_ = false;
   Lifetime lifetime_;  // disables pending callbacks on destruction

@@ -22,7 +22,7 @@ using AuthKind = state::AuthChange::Kind;
 using ChangeKind = state::ChangeKind;
 
 constexpr MemberId kNoProposer;  // Imported entries have no proposer that waits for them.
-constexpr uint8_t kUser = 1;  // In kEntryAs, the request runs on behalf of a user.
+constexpr uint8_t kUser = 1;     // In kEntryAs, the request runs on behalf of a user.
 
 // The user who sent a request, and the auth revision at that time.
 struct Requester {

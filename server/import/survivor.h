@@ -66,7 +66,7 @@ class Survivor {
 
   std::unique_ptr<NullLogger> null_logger_;
   storage::Overlay overlay_;  // keeps writes from reaching the directory
-  io::World world_;  // event loop, network, disk and logger
+  io::World world_;           // event loop, network, disk and logger
   std::unique_ptr<storage::Store> store_;
   std::unique_ptr<storage::Log> log_;
   state::State state_;

@@ -34,7 +34,7 @@ class V2BucketWriter {
  private:
   uint64_t records_;
   size_t window_bytes_;
-  uint64_t next_ = 0;  // the number of the next record to write
+  uint64_t next_ = 0;          // the number of the next record to write
   uint64_t window_first_ = 0;  // the number of the first record in window_
   std::vector<std::string> window_;
 };

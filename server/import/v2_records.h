@@ -27,8 +27,8 @@ class V2Records {
   void add(mvcc::SideKind kind, std::string_view id, std::string_view payload);
   void add_silent_event(uint64_t index);  // Records a write to etcd's internal keys, hidden from watchers.
   void restart_history(uint64_t index);   // Drops all events and sets the v2 index (X-Etcd-Index).
-  void drop_users();                     // Also drops roles and the auth setting.
-  Status check();                        // Walks all records; fails with kDataLoss unless they form a tree.
+  void drop_users();                      // Also drops roles and the auth setting.
+  Status check();                         // Walks all records; fails with kDataLoss unless they form a tree.
 
   const state::v2::Tree& tree() const { return tree_; }
   void apply(const state::v2::Command& command, state::v2::Outcome& out);

@@ -23,8 +23,8 @@ inline bool has_replacement(std::string_view text) { return text.find(kReplaceme
 struct V2Store {
   uint64_t entry_index = 0;
   uint64_t entry_term = 0;
-  uint64_t index = 0;         // etcd's v2 index (X-Etcd-Index); the last change in `records` may be older
-  uint64_t client_index = 0;  // the index of the last known write to keys (/1) or auth data (/2), or 0
+  uint64_t index = 0;          // etcd's v2 index (X-Etcd-Index); the last change in `records` may be older
+  uint64_t client_index = 0;   // the index of the last known write to keys (/1) or auth data (/2), or 0
   bool has_auth_root = false;  // The directory /2, which holds users and roles, exists.
   V2Cluster cluster;           // the cluster's membership, as recorded in the v2 store
   V2Records records;           // the nodes and events, converted to Fairlead's format

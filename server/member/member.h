@@ -56,8 +56,8 @@ struct Settings {
   std::optional<discovery_service::Options> discovery_service;
   std::vector<api::Api::Feature> features;  // the feature gates, as reported in /metrics
   net::ServerOptions client_server;         // Peer connections use the first of its I/O threads.
-  ResponseLimits responses;      // limits the memory that responses use
-  MeasureMemory measure_memory;  // returns the process's memory usage
+  ResponseLimits responses;                 // limits the memory that responses use
+  MeasureMemory measure_memory;             // returns the process's memory usage
   Listeners listeners;
 };
 

@@ -149,7 +149,7 @@ class WatchFanOut {
 
   std::map<Range, std::unique_ptr<Group>> groups_;  // the string views in each map key point into its Group
   WatchMatcher<Group> matcher_;                     // finds the groups whose range contains a key
-  std::deque<Group*> pending_;  // groups with a backlog, served round-robin
+  std::deque<Group*> pending_;                      // groups with a backlog, served round-robin
   size_t revisions_ = 0;
   size_t bytes_ = 0;
 };

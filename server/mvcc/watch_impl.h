@@ -75,10 +75,10 @@ struct WatchHub::Impl {
   WatchFanOut<Watcher> fan_out;           // synced watchers of heavily watched ranges (see Fan-out below)
   std::map<uint64_t, Watcher*> runnable;  // unsynced watchers that can make progress, in creation order
   std::map<uint64_t, Job> jobs;
-  std::vector<HistoryRead> reads;  // to be returned by the next catch_up
-  std::vector<Stream*> dirty;      // streams with pending output
+  std::vector<HistoryRead> reads;       // to be returned by the next catch_up
+  std::vector<Stream*> dirty;           // streams with pending output
   std::set<StreamId> progress_waiting;  // streams with an unanswered progress request
-  std::vector<Watcher*> touched;  // watchers that match the entry being applied
+  std::vector<Watcher*> touched;        // watchers that match the entry being applied
   int64_t compact_revision = -1;
   size_t watchers = 0;
   size_t not_live = 0;  // number of unsynced watchers
@@ -218,7 +218,7 @@ struct WatchHub::Impl {
   void step_fan_out(size_t budget) {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
-  size_t send_backlog(Watcher& w);                                       // returns the amount of work done
+  size_t send_backlog(Watcher& w);  // returns the amount of work done
   // Returns whether `s` has room for one watcher's events of `revision`. `previous_bytes` is the size of the previous
   // revision that the same send_backlog() call sent, or 0 if it has sent none.
   bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;

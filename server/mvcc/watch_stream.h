@@ -39,7 +39,7 @@ struct Watcher {
   bool listed = false, blocked = false;  // listed: in WatchHub's list of affected watchers; blocked: needs a disk read
   int64_t partial_main = 0;              // the revision of the events in `partial`
   std::vector<Bytes> partial;            // events of a revision that may have more events to come
-  std::vector<Bytes> complete;  // events ready to be sent, in one message
+  std::vector<Bytes> complete;           // events ready to be sent, in one message
   size_t partial_bytes = 0, complete_bytes = 0;
   size_t partial_memory = 0;  // memory used by `partial`; a shared event is charged to its first watcher only
 

@@ -85,7 +85,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void deliver(std::string_view bytes);  // splits input into messages for take_message()
   void take_message(Bytes message);      // passes it to the stream handler, or stores a unary request
   void account_held(size_t before);      // reports the change in held_bytes(), the buffered input, to the session
-  bool check_request();  // fails the call and returns false if its headers or method are invalid
+  bool check_request();                  // fails the call and returns false if its headers or method are invalid
   bool may_be_plain_http() const;
   void end(const Status& status);  // updates the metrics and frees the call's resources
   CallObserver* observer() const;

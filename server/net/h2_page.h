@@ -25,7 +25,7 @@ class H2HttpRequest final : public H2Stream {
   void detach();  // called when the stream is closed
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
-  void dispatch();  // runs the handler once the request is complete
+  void dispatch();                                    // runs the handler once the request is complete
   void requeue(std::string body);                     // undoes dispatch(), because the connection's send queue was full
   ssize_t read_data(size_t length, uint32_t* flags);  // tells nghttp2 the size of the next DATA frame
   void on_sent(size_t bytes);
@@ -47,9 +47,9 @@ class H2HttpRequest final : public H2Stream {
   void finish();
 
   std::shared_ptr<H2HttpRequest> self_;  // keeps this object alive until detach()
-  Reply* reply_ = nullptr;        // set while the handler is responding
-  std::string body_;              // the request body
-  std::shared_ptr<PageRelay> relay_;  // on an I/O thread
+  Reply* reply_ = nullptr;               // set while the handler is responding
+  std::string body_;                     // the request body
+  std::shared_ptr<PageRelay> relay_;     // on an I/O thread
   size_t discarded_bytes_ = 0;
   std::shared_ptr<BodySource> source_;  // produces the part of the response that is not queued yet
   bool head_only_ = false;              // a HEAD request

@@ -123,9 +123,9 @@ class H2Stream {
   const Kind kind_;
   bool half_closed_ = false;  // the client has finished sending
   bool head_sent_ = false;
-  bool finished_ = false;      // the entire response is queued
-  bool deferred_ = false;      // nghttp2 waits for resume()
-  bool ranked_large_ = false;  // the priority last given to nghttp2
+  bool finished_ = false;         // the entire response is queued
+  bool deferred_ = false;         // nghttp2 waits for resume()
+  bool ranked_large_ = false;     // the priority last given to nghttp2
   bool reset_after_end_ = false;  // the client is still sending, so RST_STREAM follows the response
 };
 

@@ -18,7 +18,7 @@ class AlarmChanges {
       : replica_(replica), proposals_(proposals), barrier_(barrier) {}
 
   void change(state::AlarmAction action, state::Alarm alarm, AlarmDone done);  // reports the changed alarms
-  void list(state::AlarmType type, AlarmDone done);  // linearizable
+  void list(state::AlarmType type, AlarmDone done);                            // linearizable
   void on_applied(const state::AlarmCommand& command);
 
  private:

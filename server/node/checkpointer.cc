@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kLogSegmentsMax = 64;  // each is a file, and an open descriptor
 static_assert(storage::kLevelDeadParts == state::kLevelReplace, "the feature levels in storage and state must match");
 static_assert(storage::kLevelCompression == state::kLevelCompression);
-}
+}  // namespace
 
 void Checkpointer::start(io::Nanos now) {
   last_at_ = started_at_ = now;

@@ -31,8 +31,7 @@ class Alone : public ::testing::Test {
     opened->restore_raft(*opened->recover(), Bytes());
     return opened;
   }
-  void after(
-      io::Nanos delay, std::function<void()> action = [] {}) {
+  void after(io::Nanos delay, std::function<void()> action = [] {}) {
     replica->after(delay, std::move(action));
     world.run_for(delay + io::kMillisecond);
   }

@@ -12,9 +12,9 @@
 
 namespace fairlead::node {
 
-constexpr uint64_t kLogShareOfDisk = 8;                 // the log may use 1/N of the available space
-constexpr uint64_t kLogShareMin = uint64_t{4} << 20;    // the lower bound of that share, in bytes
-constexpr uint64_t kTightFloors = 4;                    // space is scarce below this multiple of the floor
+constexpr uint64_t kLogShareOfDisk = 8;               // the log may use 1/N of the available space
+constexpr uint64_t kLogShareMin = uint64_t{4} << 20;  // the lower bound of that share, in bytes
+constexpr uint64_t kTightFloors = 4;                  // space is scarce below this multiple of the floor
 
 class FreeSpace {
  public:

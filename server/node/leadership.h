@@ -23,7 +23,7 @@ class Leadership {
   const raft::SoftState& soft_state() const { return soft_; }  // from Raft's last Ready
   void on_soft_state(const raft::SoftState& state);
   void finish_moves(MemberId leader);  // completes pending MoveLeader calls; `leader` is 0 if the transfer was aborted
-  void log_no_leader(io::Nanos now);  // called on every tick
+  void log_no_leader(io::Nanos now);   // called on every tick
 
  private:
   void schedule_failover_step();
@@ -35,8 +35,8 @@ class Leadership {
   Term counted_term_;  // of the last leader that was counted as a change
   bool step_scheduled_ = false;
   std::vector<std::pair<MemberId, Done>> moves_;  // pending MoveLeader calls and their targets
-  io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
-  io::Nanos logged_at_ = 0;         // when log_no_leader() last logged
+  io::Nanos leaderless_since_ = 0;                // 0 while there is a leader
+  io::Nanos logged_at_ = 0;                       // when log_no_leader() last logged
 };
 
 }  // namespace fairlead::node

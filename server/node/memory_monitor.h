@@ -20,7 +20,7 @@ class MemoryMonitor {
   void publish();  // does nothing if the published limit is current
 
   const state::DataMemory& data() const { return data_; }
-  uint64_t data_max() const { return data_max_; }  // the largest data size that fits on every voter
+  uint64_t data_max() const { return data_max_; }                // the largest data size that fits on every voter
   MemberId limiting_member() const { return limiting_member_; }  // the voter with the least memory
 
   uint64_t connection_bytes_max() const { return saturating_sub(client_bytes_max_, watcher_bytes_); }

@@ -63,8 +63,8 @@ class ReadBudget {
   };
 
   virtual ~ReadBudget() = default;
-  virtual size_t small_bytes() const = 0;  // a read up to this size needs no reservation
-  virtual mvcc::ResponseLimit largest() const = 0;  // the largest response on an otherwise idle member
+  virtual size_t small_bytes() const = 0;             // a read up to this size needs no reservation
+  virtual mvcc::ResponseLimit largest() const = 0;    // the largest response on an otherwise idle member
   virtual mvcc::ResponseLimit available() const = 0;  // the largest response that can be built right now
   // Increases the reservation to `bytes`. Returns false if not enough memory is free.
   virtual bool reserve(Reservation& reservation, size_t bytes) = 0;
@@ -159,7 +159,7 @@ class Reads {
   mvcc::RangeResult point_result_;
   std::vector<mvcc::Position> point_missing_;  // records that the last single-key lookup did not find in memory
   uint32_t reads_of_iteration_ = 0;            // used to time only a sample of the reads
-  double range_seconds_ = 0;  // duration of the last timed read
+  double range_seconds_ = 0;                   // duration of the last timed read
   std::map<uint64_t, std::shared_ptr<TxnJob>> txn_jobs_;
   uint64_t next_job_ = 1;
 };

@@ -37,7 +37,7 @@ constexpr io::Nanos kRepairResponseTimeout = 90 * io::kSecond;  // the peer may 
 class Repair {
  public:
   struct Hooks {
-    std::function<bool()> receiving;  // whether a snapshot is being received or installed
+    std::function<bool()> receiving;   // whether a snapshot is being received or installed
     std::function<bool()> installing;  // true while a snapshot is being installed
   };
   Repair(Replica& replica, ReadBarrier& barrier, PeerCalls& peer_calls, const VersionMonitor& versions,

@@ -19,7 +19,7 @@ class Roster {
   void on_truncated(Index from) { drop(from, Index()); }
   void on_change_applied();
   void on_state_replaced();  // called after a snapshot is installed
-  void connect();  // updates the transport's list of peers
+  void connect();            // updates the transport's list of peers
 
  private:
   void drop(Index from, Index upto);  // drops pending changes with index >= from or index <= upto

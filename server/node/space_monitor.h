@@ -28,9 +28,9 @@ class SpaceMonitor {
   bool exceeded_by(uint64_t cost) const;  // whether `cost` more bytes would exceed the quota or the memory limit
   bool nearly_full() const;               // whether the disk is short, or 80% of the quota or memory is used
   void refuse(ApplyDone done);            // fails a write with "database space exceeded"
-  uint64_t quota_bytes() const;  // 0 means no quota
+  uint64_t quota_bytes() const;           // 0 means no quota
   Status check_free_space(uint64_t bytes) const;
-  uint64_t log_bytes_max() const;  // the WAL size above which the Raft log is compacted
+  uint64_t log_bytes_max() const;           // the WAL size above which the Raft log is compacted
   uint64_t catch_up_log_bytes_max() const;  // the same while a member catches up from a snapshot
 
   void start();
@@ -66,8 +66,8 @@ class SpaceMonitor {
   io::TimerId measure_timer_ = 0;
   bool alarm_proposed_ = false;
   bool purge_proposed_ = false;
-  bool log_was_short_ = false;      // the WAL was out of space at the last check
-  uint64_t log_bytes_checked_ = 0;  // WAL bytes written as of the last check
+  bool log_was_short_ = false;        // the WAL was out of space at the last check
+  uint64_t log_bytes_checked_ = 0;    // WAL bytes written as of the last check
   io::Nanos log_outdated_until_ = 0;  // WAL allocation failures are ignored until this time, as they may be stale
   io::Nanos defragmented_at_ = 0;
 };

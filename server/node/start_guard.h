@@ -106,8 +106,8 @@ class StartGuard {
   bool accept_old_data_ = false;  // --fairlead-accept-old-data: a stale directory may join the quorum
   std::map<MemberId, Peer> peers_;
   bool all_in_quorum_ = true;  // fast path: every peer's start is durable and no peer is stale
-  uint64_t changes_ = 0;   // number of changes to records_
-  uint64_t durable_ = 0;   // number of those changes that are durable
+  uint64_t changes_ = 0;       // number of changes to records_
+  uint64_t durable_ = 0;       // number of those changes that are durable
   bool writing_ = false;
   io::TimerId retry_timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

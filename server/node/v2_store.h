@@ -22,7 +22,7 @@ constexpr size_t kV2HashesKept = 16;
 // Counters since process start. The API layer updates those for reads and watchers.
 struct V2Stats {
   std::array<std::array<uint64_t, 2>, state::v2::kActionCount> actions{};  // per action: failed, succeeded
-  std::array<uint64_t, 2> recursive_gets{};  // a subset of the kGet actions
+  std::array<uint64_t, 2> recursive_gets{};                                // a subset of the kGet actions
   uint64_t watch_requests = 0;
   uint64_t watchers = 0;
   uint64_t watchers_dropped = 0;  // watches closed because the client did not read or their events were discarded

@@ -23,8 +23,8 @@ struct StartRecords {
   std::vector<Start> own;  // this member's starts, oldest first; the last one is the running process
   // Starts of this member that a peer has recorded but this directory lacks. If there are any, the member is stale.
   std::vector<Start> missing_starts;
-  std::map<MemberId, Start> peers;        // the last accepted start of each peer
-  bool accepted_old_data = false;         // the last start overrode the check with --fairlead-accept-old-data
+  std::map<MemberId, Start> peers;  // the last accepted start of each peer
+  bool accepted_old_data = false;   // the last start overrode the check with --fairlead-accept-old-data
 };
 std::string encode(const StartRecords& records);
 Result<std::string> read_starts_file(io::Disk& disk, const std::string& path);  // blocking

@@ -24,8 +24,8 @@ class FailoverScenario {
 
   void run(uint64_t seed) {
     using S = FailoverScenario;
-    constexpr void (S::*kFaults[])() = {&S::kill_leader,   &S::cut_power,    &S::break_link,
-                                        &S::flap_follower, &S::flap_leaders, &S::renew_on_deposed_leader};
+    constexpr void (S::* kFaults[])() = {&S::kill_leader,   &S::cut_power,    &S::break_link,
+                                         &S::flap_follower, &S::flap_leaders, &S::renew_on_deposed_leader};
     form();
     if (ok()) (this->*kFaults[seed % std::size(kFaults)])();
     cluster_.world().heal_all_links();

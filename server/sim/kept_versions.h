@@ -43,7 +43,7 @@ class KeptVersions {
   void read(const std::string& key, const std::string& range_end);
   void compact();
   void request_hash();
-  void settle();  // stops the faults and waits for the members to converge
+  void settle();                                            // stops the faults and waits for the members to converge
   bool has_exactly(const std::string& key, uint16_t keep);  // whether every member has `keep` revisions of the key
   void compare_members();
   void verify(const Read& read);

@@ -298,7 +298,8 @@ void Mishap::corrupt_leader() {
   for (const auto& [path, size] : disk.files()) {
     if (path.find("/seg-") == std::string::npos) continue;
     record_step("rot in " + path + " of " + Cluster::name(leader));
-    for (uint64_t at = 0; at < size; at += 256) [[maybe_unused]] Status flipped = disk.flip_bit(path, at, 3);
+    for (uint64_t at = 0; at < size; at += 256) [[maybe_unused]]
+      Status flipped = disk.flip_bit(path, at, 3);
   }
   std::map<std::string, std::string> found;
   auto damaged = [&] { return cluster_.node(leader) != nullptr && !cluster_.node(leader)->store().damages().empty(); };

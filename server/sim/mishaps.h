@@ -27,7 +27,7 @@ class Mishap {
   Mishap(uint64_t seed, bool trace, Counters* counters);
   ~Mishap();
 
-  std::string run();  // returns the failure, or "" on success
+  std::string run();                                                     // returns the failure, or "" on success
   uint64_t hash() { return cluster_.world().scheduler().trace_hash(); }  // hashes all events, to check determinism
   uint64_t events() { return cluster_.world().scheduler().events_run(); }
 

@@ -133,8 +133,7 @@ class Standbys {
     }
   }
 
-  bool wait(
-      io::Nanos limit, const std::function<bool()>& condition = [] { return false; }) {
+  bool wait(io::Nanos limit, const std::function<bool()>& condition = [] { return false; }) {
     for (const io::Nanos end = now() + limit; !condition(); step())
       if (now() >= end || !ok()) return false;
     return true;

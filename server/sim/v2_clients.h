@@ -19,7 +19,7 @@ struct Context {
   Cluster* cluster = nullptr;
   Counters* counters = nullptr;
   Evidence* evidence = nullptr;  // the recorded history, for the checker
-  io::Net* net = nullptr;  // the client host's network
+  io::Net* net = nullptr;        // the client host's network
   ReportFailure fail;
   bool trace = false;
 };

@@ -31,7 +31,7 @@ class Connection final : private io::StreamHandler {
 
   // Reuses the stream if the previous request went to the same address and completed normally.
   void send_request(const std::string& address, const Request& request, Progress progress);
-  void close();                          // no callback runs afterwards
+  void close();                                        // no callback runs afterwards
   bool request_sent() const { return request_sent_; }  // whether any of the last request was sent
 
  private:

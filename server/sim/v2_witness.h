@@ -39,7 +39,7 @@ class Witness {
   std::vector<std::string> records_;             // the encoded form of evidence_->applied
   std::array<uint64_t, kMachines> read_upto_{};  // the last index read from each member
   std::map<MemberId, size_t> machines_;          // the simulated host of each member
-  std::set<std::pair<Term, Index>> entries_;  // v2 entries that have reached a member
+  std::set<std::pair<Term, Index>> entries_;     // v2 entries that have reached a member
 };
 
 }  // namespace fairlead::sim::v2

@@ -37,7 +37,7 @@ class MemberMemory {
   std::string encode() const;
   void set(MemberId member, uint64_t bytes, const MemberMap& members);  // also drops removed members
 
-  uint64_t of(MemberId member) const;  // kUnlimitedMemory if it is not known
+  uint64_t of(MemberId member) const;                       // kUnlimitedMemory if it is not known
   MemberId smallest_voter(const MemberMap& members) const;  // the voter with the lowest limit
 
  private:

@@ -45,8 +45,8 @@ struct VersionChanged {
   std::string before;
 };
 struct FeatureLevelRaised {};
-struct V2Applied {};  // the details are in Effects::v2
-struct RevisionCopied {};  // with kUnfinished: Effects::result has the events of one revision of a batch
+struct V2Applied {};         // the details are in Effects::v2
+struct RevisionCopied {};    // with kUnfinished: Effects::result has the events of one revision of a batch
 struct ReplicationApplied {  // a role change, or the end of a batch
   bool auth_changed = false;
   uint64_t v2_index_before = 0;

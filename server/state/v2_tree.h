@@ -73,7 +73,7 @@ class Tree {
   std::set<std::pair<int64_t, std::string>> expirations_;  // time and path
   uint64_t nodes_ = 0;
   uint64_t bytes_ = 0;
-  uint64_t node_hashes_ = 0;  // a sum, so that it can be updated incrementally
+  uint64_t node_hashes_ = 0;     // a sum, so that it can be updated incrementally
   mvcc::SidePosition position_;  // orders writes of side records: the Raft index, and a counter within the entry
 };
 

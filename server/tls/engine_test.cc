@@ -134,7 +134,7 @@ TEST_P(TlsEngine, AcceptsRsaKeysOnBothSides) {
 }
 
 TEST_P(TlsEngine, ATicketExpiresWithAnyCertificateOfTheChain) {
-  for (long Lifetimes::*first : {&Lifetimes::root, &Lifetimes::intermediate, &Lifetimes::client}) {
+  for (long Lifetimes::* first : {&Lifetimes::root, &Lifetimes::intermediate, &Lifetimes::client}) {
     Lifetimes seconds{kDaySeconds, kDaySeconds, kDaySeconds};
     seconds.*first = 1000;
     issue(seconds);

@@ -35,7 +35,7 @@ class MessageTap final : public io::Net {
   std::string suffix_;  // ":PORT" of the tapped addresses
   Filter filter_;
   std::map<MemberId, Tapped*> newest_;  // the connection of each sender's last message
-  Lifetime lifetime_;  // disables pending callbacks on destruction
+  Lifetime lifetime_;                   // disables pending callbacks on destruction
   const Deliver deliver_ = lifetime_.guard([this](const raft::Message& message) { deliver(message); });
 };
 

@@ -49,7 +49,7 @@ class KeepAliveProxy {
   Upstream& upstream_;
   const size_t waiters_max_;
   size_t waiters_ = 0;
-  uint64_t last_client_ = 0;  // the last client ID assigned
+  uint64_t last_client_ = 0;                                                        // the last client ID assigned
   uint64_t requests_ = 0, renewals_ = 0, reopened_ = 0, refused_ = 0, paused_ = 0;  // counters for add_metrics()
   std::map<net::Metadata, std::shared_ptr<Group>> groups_;
 };

@@ -37,7 +37,7 @@ class WebSocketRelay final : private io::StreamHandler {
   net::WsReader reader_{INT32_MAX, /*masked=*/false};
   net::OutQueue to_member_;
   std::function<void()> on_end_;  // empty after end() was called
-  Lifetime lifetime_;  // disables pending callbacks on destruction
+  Lifetime lifetime_;             // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

@@ -42,7 +42,7 @@ class Leasing {
     OwnedKeys::Read read;
     net::Metadata credentials;
     bool complete = false;  // The response has the key's value and all its metadata.
-    int64_t revision = 0;  // the latest cluster revision seen before the read
+    int64_t revision = 0;   // the latest cluster revision seen before the read
   };
 
   Leasing(const io::World& world, Upstream& upstream, const std::string& name_space, const std::string& prefix,

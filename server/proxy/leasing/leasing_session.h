@@ -46,7 +46,7 @@ class LeasingSession {
   void acquire(const std::string& key);
   void release(const std::string& key, int64_t revision);  // `revision` is the owner key's create revision.
   void used() { used_at_ = world_.loop->now(); }           // Restarts the idle timeout.
-  void tick();  // Call it once per second.
+  void tick();                                             // Call it once per second.
 
  private:
   void call(const char* path, Bytes request, bool repeatable, Upstream::Done done);  // `repeatable`: safe to retry
@@ -75,7 +75,7 @@ class LeasingSession {
   bool checking_auth_ = false;
   std::string first_key_;        // a key that was requested early and is acquired once the watch is established
   std::set<int64_t> releasing_;  // the create revisions of the owner keys that are being deleted
-  Lifetime lifetime_;  // disables pending callbacks on destruction
+  Lifetime lifetime_;            // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

@@ -68,8 +68,8 @@ class LeasingWrites {
   uint64_t last_id_ = 0;
   // unfinished writes whose guards have failed, by write ID
   std::map<uint64_t, WritePtr> waiting_, waiting_for_ranges_;
-  std::set<std::pair<std::string, uint64_t>> sleeping_;        // (owner key, write ID); woken when the key is deleted
-  std::set<std::string> revoking_;                             // owner keys with a revocation request in flight
+  std::set<std::pair<std::string, uint64_t>> sleeping_;  // (owner key, write ID); woken when the key is deleted
+  std::set<std::string> revoking_;                       // owner keys with a revocation request in flight
   Stats stats_;
   Lifetime lifetime_;  // disables pending callbacks on destruction
 };

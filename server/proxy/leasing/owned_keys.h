@@ -130,7 +130,7 @@ class OwnedKeys {
   std::map<std::string_view, Position> owned_;
   ExpiringSet permits_, paused_;
   size_t bytes_ = 0;
-  uint64_t changes_ = 0;  // a logical clock that orders reads against invalidations
+  uint64_t changes_ = 0;               // a logical clock that orders reads against invalidations
   uint64_t permits_forgotten_at_ = 0;  // the value of changes_ at the last forget_permits()
   Stats stats_;
 };
