@@ -4,7 +4,7 @@ name: ""
 # The FairleadCluster spec. Any field can be set; docs/kubernetes/fields.md describes the effect of changing each.
 spec:
   # replicas: 3  # Voting members, 0 to 7. If unset, the cluster starts with 3 and `kubectl scale` controls the size.
-  # image: registry.example.com/fairlead:0.2.0  # Defaults to the operator's serverImage.
+  # image: registry.example.com/fairlead:0.3.0  # Defaults to the operator's serverImage.
   # resources:  # Per member.
   #   requests: {cpu: 500m, memory: 1Gi}
   #   limits: {memory: 2Gi}
