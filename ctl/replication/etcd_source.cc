@@ -52,7 +52,28 @@ Result<int64_t> EtcdSource::compact_revision(int64_t known, int64_t current) {
   return low == 1 ? -1 : low;
 }
 
+// During an upgrade from etcd 3.4, an upgraded member writes AuthStatus to the Raft log, and members up to 3.4.30 panic
+// when they apply it. The call is therefore safe only once the version of the whole cluster is 3.5 or later.
+Result<bool> EtcdSource::cluster_supports_auth_status() {
+  ASSIGN_OR_RETURN(const auto member,
+                   connection_.call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest()));
+  if (member.version().starts_with("3.4.")) return false;
+  if (!member.version().starts_with("3.5.")) return true;  // etcd 3.6 does not join a cluster at version 3.4.
+  // No gRPC call of etcd 3.5 returns the cluster version. This one only reads it, and succeeds if it is 3.5.
+  pb::DowngradeRequest request;
+  request.set_action(pb::DowngradeRequest::VALIDATE);
+  request.set_version("3.4");
+  const Status status =
+      connection_.call<pb::DowngradeResponse>("/etcdserverpb.Maintenance/Downgrade", request).status();
+  if (replicator::is_retryable(status)) return status;
+  return status.is_ok();
+}
+
 Result<EtcdSource::AuthVersion> EtcdSource::auth_version() {
+  if (!has_auth_status_) {
+    ASSIGN_OR_RETURN(has_auth_status_, cluster_supports_auth_status());
+    if (!has_auth_status_) return auth_fingerprint();
+  }
   const auto response =
       connection_.call<pb::AuthStatusResponse>("/etcdserverpb.Auth/AuthStatus", pb::AuthStatusRequest());
   has_auth_status_ = response.code() != Code::kUnimplemented;

@@ -42,6 +42,7 @@ class EtcdSource final : public replicator::Source {
   Result<pb::ResponseHeader> read_at(int64_t revision);  // Revision 0 is a linearizable read.
   Result<int64_t> compact_revision(int64_t known, int64_t current);
   Result<bool> has_bump_marker();
+  Result<bool> cluster_supports_auth_status();
   Result<AuthVersion> auth_version();
   Result<AuthVersion> auth_fingerprint();
   Status read_alarms(replicator::ClusterStatus& status);
@@ -50,7 +51,7 @@ class EtcdSource final : public replicator::Source {
   replicator::Environment& env_;
   GrpcConnection& connection_;
   const Options options_;
-  bool has_auth_status_ = true;  // etcd 3.4 lacks that call.
+  bool has_auth_status_ = false;  // Set once all members are known to support that call; etcd 3.4 does not.
   std::vector<uint64_t> fences_;
   std::set<std::string> client_urls_;  // empty unless each member has addresses of its own
   bool bumped_ = false;

@@ -180,6 +180,35 @@ def test_v2_keys_are_not_dropped_silently(work):
 
 
 def test_servers_without_replication_are_rejected(pair, work):
-    old = Cluster(work, 1, name="old", program=programs.release(programs.RELEASES[-1])).start()
+    old = Cluster(work, 1, name="old", program=programs.release("2119c7e")).start()  # The last release without replication.
     for source, target in (pair.target, pair.source), (pair.source, old), (old, pair.target):
         assert "feature level 7" in Pair(source, target).error("replicate")
+
+
+def test_replication_does_not_crash_etcd_during_its_upgrade_from_3_4(work):
+    etcd = Cluster(work, name="etcd", program=programs.etcd(version="3.4"), flags=["--bcrypt-cost=4"]).start()
+
+    def upgrade(member):
+        member.program = programs.etcd(version="3.5")
+        member.restart()
+
+    upgrade(etcd[0])
+    target = Cluster(work, 1).start()
+    replicate = programs.FAIRLEADCTL, "replicate", f"--from={etcd[0].url}", f"--to={target.endpoints}"
+    replicator = Process(work / "replicate.log", *replicate).spawn()
+    replicator.wait_until("the first copy", lambda: replicator.lines("in sync") or len(etcd.running()) < 3)
+    for member in etcd:
+        member.put("key", "mixed")  # A member responds only after it has applied all earlier entries.
+
+    upgrade(etcd[1])
+    upgrade(etcd[2])
+    wait_for("version 3.5", lambda: etcd[0].request("GET", "/version").json()["etcdcluster"] == "3.5.0")
+    etcd.ctl("user", "add", "root:first")
+    etcd.ctl("user", "grant-role", "root", "root")
+    wait_for("the user", lambda: "root" in target.ctl("user", "get", "root").stdout)
+    # Only AuthStatus reveals a new password, so this shows that the replicator uses it after the upgrade.
+    password = secrets.token_hex(8)
+    etcd.ctl("user", "passwd", "root", "--interactive=false", input=password + "\n")
+    expected = json.loads(etcd.ctl("auth", "status", "-w=json").stdout)["authRevision"]
+    wait_for("the password", lambda: json.loads(target.ctl("auth", "status", "-w=json").stdout)["authRevision"] == expected)
+    assert replicator.running()
