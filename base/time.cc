@@ -14,8 +14,10 @@ struct DurationUnit {
   uint64_t nanos;
 };
 constexpr DurationUnit kDurationUnits[] = {
-    {"ns", 1},         {"us", 1000},      {"\u00b5s", 1000},  // the micro sign and the Greek letter mu
-    {"\u03bcs", 1000}, {"ms", 1'000'000}, {"s", 1'000'000'000}, {"m", 60'000'000'000}, {"h", 3'600'000'000'000}};
+    {"ns", 1},         {"us", 1000},         {"\u00b5s", 1000},  // the micro sign
+    {"\u03bcs", 1000},                                           // the Greek letter mu
+    {"ms", 1'000'000}, {"s", 1'000'000'000}, {"m", 60'000'000'000}, {"h", 3'600'000'000'000}, {"d", 86'400'000'000'000},
+};
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
@@ -78,6 +80,10 @@ Timestamp from_ticks(int64_t ticks, int64_t per_second) {
 }  // namespace
 
 std::optional<int64_t> parse_duration(std::string_view text) {
+  return text.find('d') == std::string_view::npos ? parse_duration_with_days(text) : std::nullopt;
+}
+
+std::optional<int64_t> parse_duration_with_days(std::string_view text) {
   bool negative = text.starts_with('-');
   if (negative || text.starts_with('+')) text.remove_prefix(1);
   if (text == "0") return 0;

@@ -10,6 +10,9 @@ namespace fairlead {
 
 // Parses the syntax of Go's time.ParseDuration ("1h30m", "-500ms", "0") and returns nanoseconds.
 std::optional<int64_t> parse_duration(std::string_view text);
+// The same with the additional unit "d", which is always 24 hours. Fairlead's own flags and fields use it. Flags that
+// come from etcd do not, so that a configuration stays valid for etcd.
+std::optional<int64_t> parse_duration_with_days(std::string_view text);
 // Formats like Go's Duration.String: "1h30m0s", "1.5ms".
 std::string format_duration(int64_t nanos);
 // The same without trailing zero units: "1h30m", "24h".

@@ -130,6 +130,14 @@ void add_both(Command& root) {
   add_timeout(restore);
   add_backup_verbs(*root.child("snapshot"));
   add_archive_verb(*root.child("snapshot"));
+  root.group("Key Commands", {"get", "put", "del", "txn", "watch", "compaction"})
+      .group("Lease and Lock Commands", {"lease", "lock", "elect"})
+      .group("Cluster Commands", {"member", "move-leader", "alarm", "defrag", "downgrade"})
+      .group("Diagnosis Commands", {"status", "doctor", "top", "usage", "endpoint", "check", "hashkv"})
+      .group("Backup and Restore Commands", {"snapshot", "rollback"})
+      .group("Standby and Migration Commands",
+             {"replicate", "switchover", "promote", "make-mirror", "import", "migrate"})
+      .group("User and Role Commands", {"user", "role", "auth"});
 }
 
 constexpr char kAbout[] = "The command-line client for reading and writing keys and managing a cluster.";

@@ -18,7 +18,7 @@ PROGRAMS = {
     "kubectl-fairlead": ("inspect and operate Fairlead clusters on Kubernetes", "kubernetes/kubectl.md"),
     "fairlead-operator": ("Kubernetes operator for Fairlead", "kubernetes/README.md"),
 }
-COMMAND_LIST = re.compile(r"^(?:Available Commands|Subcommands):\n((?:  .*\n)+)", re.MULTILINE | re.IGNORECASE)
+COMMAND_LIST = re.compile(r"^(?:\w[\w ]* Commands|Subcommands):\n((?:  .*\n)+)", re.MULTILINE | re.IGNORECASE)
 GLOBAL_FLAGS = re.compile(r"^Global Flags:\n(?:  .*\n)+", re.MULTILINE)
 HELP_HINT = re.compile(r"""^(?:Use "fairleadctl .*|'kubectl fairlead --help' .*)\n| Use `.* --help` to see subcommands""", re.MULTILINE)
 ESCAPES = str.maketrans({"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", '"': r"\(dq", "~": r"\(ti", "^": r"\(ha"})

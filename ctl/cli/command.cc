@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
 #include "ctl/cli/exit.h"
@@ -87,7 +88,8 @@ std::string assign(Flag& flag, const std::string& value) {
       break;
     }
     case Kind::kDuration:
-      if (!parse_duration(value)) return bad("time: invalid duration " + go_quote(value));
+      if (!(speaks_as_etcd ? parse_duration(value) : parse_duration_with_days(value)))
+        return bad("time: invalid duration " + go_quote(value));
       flag.value = value;
       break;
     case Kind::kList:
@@ -109,7 +111,7 @@ std::string Context::text(std::string_view flag) const {
 }
 bool Context::on(std::string_view flag) const { return text(flag) == "true"; }
 int64_t Context::number(std::string_view flag) const { return atoll(text(flag).c_str()); }
-int64_t Context::nanos(std::string_view flag) const { return parse_duration(text(flag)).value_or(0); }
+int64_t Context::nanos(std::string_view flag) const { return parse_duration_with_days(text(flag)).value_or(0); }
 std::vector<std::string> Context::list(std::string_view flag) const {
   std::string all = text(flag);
   return all.empty() ? std::vector<std::string>() : split(all, ',');
@@ -146,6 +148,10 @@ Command& Command::alias(std::string name) {
   return *this;
 }
 
+Command& Command::group(std::string heading, std::vector<std::string> names) {
+  groups_.emplace_back(std::move(heading), std::move(names));
+  return *this;
+}
 Command& Command::require(std::string flag_name) {
   required_.push_back(std::move(flag_name));
   return *this;
@@ -406,6 +412,31 @@ std::string Command::flag_lines(const std::vector<Flag>& flags) {
   return out;
 }
 
+std::string Command::command_lists() const {
+  size_t width = 11;
+  std::vector<const Command*> remaining;
+  for (const auto& c : children_) {
+    width = std::max(width, c->name_.size());
+    remaining.push_back(c.get());
+  }
+  const auto line = [width](const Command* c) {
+    return "  " + c->name_ + std::string(width - c->name_.size() + 1, ' ') + c->about_ + "\n";
+  };
+  std::string out;
+  for (const auto& [heading, names] : groups_) {
+    out += "\n" + heading + ":\n";
+    for (const std::string& name : names) {
+      const auto found = std::ranges::find(remaining, name, &Command::name_);
+      CHECK(found != remaining.end());
+      out += line(*found);
+      remaining.erase(found);
+    }
+  }
+  if (!remaining.empty()) out += groups_.empty() ? "\nAvailable Commands:\n" : "\nOther Commands:\n";
+  for (const Command* c : remaining) out += line(c);
+  return out;
+}
+
 std::string Command::usage() const {
   std::string out = "Usage:\n";
   if (run_) {
@@ -413,13 +444,7 @@ std::string Command::usage() const {
     if (!flags_.empty() && use_.find("[options]") == std::string::npos) out += " [flags]";
     out += "\n";
   }
-  if (!children_.empty()) {
-    out += "  " + path() + " [command]\n\nAvailable Commands:\n";
-    size_t width = 11;
-    for (const auto& c : children_) width = std::max(width, c->name_.size());
-    for (const auto& c : children_)
-      out += "  " + c->name_ + std::string(width - c->name_.size() + 1, ' ') + c->about_ + "\n";
-  }
+  if (!children_.empty()) out += "  " + path() + " [command]\n" + command_lists();
   if (!flags_.empty()) out += "\nFlags:\n" + flag_lines(flags_);
   if (!children_.empty()) out += "\nUse \"" + path() + " [command] --help\" for more information about a command.\n";
   return out;

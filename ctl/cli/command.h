@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/time.h"
@@ -65,6 +66,8 @@ class Command {
   Command& global(Kind kind, std::string name, std::string value, std::string usage, char shorthand = 0);
   Command& describe(std::string long_text);
   Command& alias(std::string name);
+  // Lists these sub-commands in the help under a heading of their own. The remaining ones are listed last.
+  Command& group(std::string heading, std::vector<std::string> names);
   Command& require(std::string flag);
   Command& exact_arguments(size_t count);
   Command& run_with(Run run);  // in the place of what it did
@@ -98,10 +101,12 @@ class Command {
   std::string parse(const std::vector<std::string>& in, std::vector<std::string>& rest, size_t& behind);
   std::string unknown_command(const std::string& arg) const;
   void show_help(const std::vector<std::string>& words, size_t at) const;
+  std::string command_lists() const;
   std::string unfit(const std::vector<std::string>& rest) const;
 
   std::string use_, name_, about_, long_;
   std::vector<std::string> aliases_;
+  std::vector<std::pair<std::string, std::vector<std::string>>> groups_;  // heading, names
   std::vector<std::string> required_;
   std::optional<size_t> argument_count_;
   Run run_;

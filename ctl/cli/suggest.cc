@@ -15,7 +15,7 @@ constexpr size_t kPrefixLengthMin = 3;  // a shorter prefix matches too many nam
 
 // Maps command names from SQL, Redis, shells and the v2 API to their equivalents.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
-    {"set", "put"}, {"delete", "del"}, {"rm", "del"}, {"ls", "get"}, {"health", "status"}};
+    {"set", "put"}, {"delete", "del"}, {"rm", "del"}, {"ls", "get"}, {"health", "status"}, {"backup", "snapshot save"}};
 
 // A transposition counts as one edit.
 size_t typo_distance(const std::string& word, const std::string& name) {
@@ -87,7 +87,8 @@ std::vector<std::string> suggest_commands(const Command& group, const std::strin
       if (verb->name() == word) found.push_back(child->name() + " " + word);
   }
   for (const auto& [other, equivalent] : kOtherNames)
-    if (word == other && has(names, equivalent)) found.insert(found.begin(), std::string(equivalent));
+    if (word == other && has(names, equivalent.substr(0, equivalent.find(' '))))
+      found.insert(found.begin(), std::string(equivalent));
   if (!found.empty()) return found;
   return begun.empty() ? nearest(word, names) : begun;
 }

@@ -143,8 +143,8 @@ class Promises:
                 yield f"verb {at}"
                 for flag in re.findall(r"^ +(?:-\w, )?--([a-z0-9-]+)", page, re.MULTILINE):
                     yield f"flag of {at}: {flag}"
-                if children := re.search(r"^(?:Available Commands|COMMANDS):\n((?:[ \t]+.*\n|\n(?=[ \t]))+)", page, re.MULTILINE):
-                    waiting += [(*path, name) for name in re.findall(r"^[ \t]+([a-z][\w-]*)", children[1], re.MULTILINE)]
+                for children in re.findall(r"^(?:\w[\w ]* Commands|COMMANDS):\n((?:[ \t]+.*\n|\n(?=[ \t]))+)", page, re.MULTILINE):
+                    waiting += [(*path, name) for name in re.findall(r"^[ \t]+([a-z][\w-]*)", children, re.MULTILINE)]
 
     def running(self) -> Iterator[str]:
         """Yields the variables, HTTP paths, RPCs and metrics of a running member."""

@@ -12,9 +12,11 @@ import pytest
 from harness import fairleadctl, free_port, run
 
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\x1b[=>]|\x1b\][^\x07]*\x07|\r|\x07")
-SHELLS = {"bash": ("--norc --noprofile -i", "source <(fairleadctl completion bash)"),
-          "zsh": ("-f -i", "unsetopt LIST_AMBIGUOUS\nsource <(fairleadctl completion zsh)"),
-          "fish": ("--private --no-config", "fairleadctl completion fish | source")}
+SHELLS = {
+    "bash": ("--norc --noprofile -i", "source <(fairleadctl completion bash)"),
+    "zsh": ("-f -i", "unsetopt LIST_AMBIGUOUS\nsource <(fairleadctl completion zsh)"),
+    "fish": ("--private --no-config", "fairleadctl completion fish | source"),
+}
 
 
 class Terminal:
@@ -23,8 +25,15 @@ class Terminal:
     def __init__(self, links, *command):
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
-            env = {"PATH": f"{links}:{os.environ['PATH']}", "HOME": links, "TERM": "xterm", "PS1": "ready> ", "LANG": "C.UTF-8",
-                   "COLUMNS": "150", "LINES": "60"}
+            env = {
+                "PATH": f"{links}:{os.environ['PATH']}",
+                "HOME": links,
+                "TERM": "xterm",
+                "PS1": "ready> ",
+                "LANG": "C.UTF-8",
+                "COLUMNS": "150",
+                "LINES": "60",
+            }
             os.chdir(links)
             os.execvpe(command[0], command, env)
         self.seen = ""
@@ -72,9 +81,15 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize(("shell", "typed", "wanted", "unwanted"), [
-    *(("bash", *case) for case in CASES), ("bash", "fairleadctl --write-out=pro", ["--write-out=protobuf"], []),
-    *(("zsh", *case) for case in CASES), *(("fish", *case) for case in CASES[:4])])
+@pytest.mark.parametrize(
+    ("shell", "typed", "wanted", "unwanted"),
+    [
+        *(("bash", *case) for case in CASES),
+        ("bash", "fairleadctl --write-out=pro", ["--write-out=protobuf"], []),
+        *(("zsh", *case) for case in CASES),
+        *(("fish", *case) for case in CASES[:4]),
+    ],
+)
 def test_tab_completion(links, shell, typed, wanted, unwanted):
     flags, setup = SHELLS[shell]
     with contextlib.closing(Terminal(links, shell, *flags.split())) as t:
@@ -106,7 +121,8 @@ def test_fish_knows_every_verb_and_flag(links, typed, wanted, unwanted):
 def test_every_verb_and_flag_of_the_help_is_in_each_script(shell):
     def help_of(*path):
         return fairleadctl(*path, "--help", code=None).stdout
-    verbs = re.findall(r"^  ([a-z][a-z-]+) ", help_of().split("Available Commands:")[1], re.M)
+
+    verbs = re.findall(r"^  ([a-z][a-z-]+) ", help_of().partition(" Commands:")[2], re.M)
     assert {"status", "top", "doctor", "check"} <= set(verbs), verbs
     script = fairleadctl("completion", shell).stdout
     for verb in verbs:
@@ -115,11 +131,20 @@ def test_every_verb_and_flag_of_the_help_is_in_each_script(shell):
             assert re.search(rf"(--| -l ){flag}\b", script), f"{shell}: {verb} --{flag}"
 
 
-@pytest.mark.parametrize(("line", "code", "wanted"), [
-    ("--endpoint x get k", 1, "--endpoint: did you mean --endpoints?"), ("-endpoints x get k", 1, "did you mean --endpoints?"),
-    ("get k --prefx", 1, "did you mean --prefix?"), ("--debgu get k", 1, "did you mean --debug?"), ("member lst", 0, "\tlist\n"),
-    ("lease grnt 9", 0, "\tgrant\n"), ("delete k", 1, "\tdel\n"), ("health", 1, "\tendpoint health\n"),
-    ("get k --endpoints 127.0.0.1:{port} -w jsn", 4, "simple, fields, json")])
+@pytest.mark.parametrize(
+    ("line", "code", "wanted"),
+    [
+        ("--endpoint x get k", 1, "--endpoint: did you mean --endpoints?"),
+        ("-endpoints x get k", 1, "did you mean --endpoints?"),
+        ("get k --prefx", 1, "did you mean --prefix?"),
+        ("--debgu get k", 1, "did you mean --debug?"),
+        ("member lst", 0, "\tlist\n"),
+        ("lease grnt 9", 0, "\tgrant\n"),
+        ("delete k", 1, "\tdel\n"),
+        ("health", 1, "\tendpoint health\n"),
+        ("get k --endpoints 127.0.0.1:{port} -w jsn", 4, "simple, fields, json"),
+    ],
+)
 def test_suggestions_appear_only_under_the_name_fairleadctl(links, line, code, wanted):
     words = line.format(port=free_port()).split()
     theirs, ours = (run(links / name, *words, code=code).stderr for name in ("etcdctl", "fairleadctl"))
@@ -131,5 +156,20 @@ def test_suggestions_appear_only_under_the_name_fairleadctl(links, line, code, w
 def test_suggestions_for_commands_and_variables():
     assert "\tsnapshot\n" in fairleadctl("snapshop", code=None).stderr
     assert "\tmember\n" in fairleadctl("membre", "list", code=None).stderr
-    done = fairleadctl("get", "k", f"--endpoints=127.0.0.1:{free_port()}", "--command-timeout=1ms", env={"ETCDCTL_ENDPOINT": "x"}, code=None)
+    done = fairleadctl(
+        "get", "k", f"--endpoints=127.0.0.1:{free_port()}", "--command-timeout=1ms", env={"ETCDCTL_ENDPOINT": "x"}, code=None
+    )
     assert "did you mean ETCDCTL_ENDPOINTS?" in done.stderr
+
+
+def test_the_help_lists_each_command_once_in_a_group():
+    groups = dict(re.findall(r"^(.*) Commands:\n((?:  .*\n)+)", fairleadctl("--help").stdout, re.M))
+    names = {heading: [line.split()[0] for line in lines.splitlines()] for heading, lines in groups.items()}
+    assert names["Backup and Restore"] == ["snapshot", "rollback"]
+    assert names["Other"] == ["completion", "version", "options"], "a new command belongs in a group"
+    assert len(set().union(*names.values())) == sum(map(len, names.values()))
+
+
+@pytest.mark.parametrize("line", ["backup", "backup --help", "backup /backups/today.db"])
+def test_backup_points_to_snapshot_save(line):
+    assert "Did you mean this?\n\tsnapshot save\n" in fairleadctl(*line.split(), code=1).stderr
