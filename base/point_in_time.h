@@ -17,7 +17,7 @@ inline std::optional<int64_t> parse_point_in_time(std::string_view text, int64_t
   constexpr std::string_view kAgo = " ago";
   if (const std::optional<Timestamp> time = parse_rfc3339(text)) return time->ms();
   if (!text.ends_with(kAgo)) return std::nullopt;
-  const int64_t nanos = parse_duration(text.substr(0, text.size() - kAgo.size())).value_or(-1);
+  const int64_t nanos = parse_duration_with_days(text.substr(0, text.size() - kAgo.size())).value_or(-1);
   return nanos < 0 ? std::nullopt : std::optional(now_ms - nanos / 1'000'000);
 }
 

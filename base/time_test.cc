@@ -15,6 +15,16 @@ TEST(Time, DurationsRoundTrip) {
     EXPECT_EQ(format_short_duration(parse_duration(text).value_or(1)), text);
 }
 
+TEST(Time, DaysAreAnExtensionOfTheSyntaxOfGo) {
+  for (const auto& [days, hours] : {std::pair{"7d", "168h"}, {"1d12h", "36h"}, {"0.5d", "12h"}, {"-1d", "-24h"}}) {
+    ASSERT_TRUE(parse_duration_with_days(days)) << days;
+    EXPECT_EQ(parse_duration_with_days(days), parse_duration(hours)) << days;
+    EXPECT_FALSE(parse_duration(days)) << days;
+  }
+  for (const char* text : {"d", "7 d", "7D", "7days", "1w", "106752d"})
+    EXPECT_FALSE(parse_duration_with_days(text)) << text;
+}
+
 TEST(Time, ParsesRfc3339) {
   const auto utc = [](const char* text) {
     const std::optional<Timestamp> time = parse_rfc3339(text);

@@ -144,3 +144,9 @@ def test_empty_and_ineffective_flags_of_other_commands(client):
     ):
         assert "Warning: " + line.split()[-1].split("=")[0] in client.run(line).stderr, line
     assert not client.run("get a").stderr
+
+
+def test_a_retention_may_be_in_days(client):
+    backups = [client.save(), client.save()]
+    client.run("snapshot prune store --name prod --keep-within 7d")
+    assert sorted(client.listed()) == backups

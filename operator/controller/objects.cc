@@ -4,6 +4,7 @@
 
 #include "base/join.h"
 #include "base/planted.h"
+#include "base/time.h"
 #include "operator/controller/pod_settings.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
@@ -151,7 +152,11 @@ Json start_arguments(const std::string& ns, const std::string& cluster, const st
   if (const std::string& compaction = target.auto_compaction; !compaction.empty()) {
     arguments.push_back(std::string("--auto-compaction-mode=") +
                         (compaction.starts_with("Revision") ? "revision" : "periodic"));
-    arguments.push_back("--auto-compaction-retention=" + compaction.substr(compaction.find(' ') + 1));
+    std::string retention = compaction.substr(compaction.find(' ') + 1);
+    // The server's flag has etcd's syntax, which lacks days.
+    if (const auto nanos = parse_duration_with_days(retention); nanos && retention.ends_with('d'))
+      retention = format_short_duration(*nanos);
+    arguments.push_back("--auto-compaction-retention=" + retention);
   }
   return arguments;
 }

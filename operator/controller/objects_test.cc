@@ -88,6 +88,14 @@ TEST(Objects, QuotaAndCompactionReachTheServer) {
   }
 }
 
+TEST(Objects, ARetentionInDaysReachesTheServerInHours) {
+  plan::Journal journal = journal_of_two();
+  journal.target.auto_compaction = "Periodic 7d";
+  const Json pod = pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {});
+  const Json& arguments = at(pod, {"spec", "containers"})[0]["args"];
+  EXPECT_NE(std::find(arguments.begin(), arguments.end(), "--auto-compaction-retention=168h"), arguments.end());
+}
+
 TEST(Objects, RootRunsOnlyWhenAskedFor) {
   plan::Journal journal = journal_of_two();
   journal.target.fix_permissions = true;
@@ -304,12 +312,15 @@ TEST(Objects, InitialMembersFindEachOtherByTheModeOfTheSpec) {
   const Json member = member_object(live_cluster(), "demo-a");
   const auto has = [&](const plan::Journal& journal, plan::StartState state, const std::string& argument,
                        bool formed = false) {
-    const std::vector<std::string> all = arguments_of(pod_object(live_cluster(), member, journal, {.state = state, .survivor = "", .pull_secrets = {}, .formed = formed, .listed_urls = {}}));
+    const std::vector<std::string> all = arguments_of(
+        pod_object(live_cluster(), member, journal,
+                   {.state = state, .survivor = "", .pull_secrets = {}, .formed = formed, .listed_urls = {}}));
     return std::find(all.begin(), all.end(), argument) != all.end();
   };
   using enum plan::StartState;
   plan::Journal journal = journal_of_two();
-  const std::string known = "--initial-cluster=demo-a=http://demo-a.demo-peer.ns.svc:2380,demo-b=http://demo-b.demo-peer.ns.svc:2380";
+  const std::string known =
+      "--initial-cluster=demo-a=http://demo-a.demo-peer.ns.svc:2380,demo-b=http://demo-b.demo-peer.ns.svc:2380";
   EXPECT_TRUE(has(journal, kNew, known));
   journal.target.bootstrap.mode = plan::BootstrapMode::kDiscovery;
   EXPECT_TRUE(has(journal, kNew, "--discovery-token=" + journal.token + ".demo-a"));
@@ -317,7 +328,8 @@ TEST(Objects, InitialMembersFindEachOtherByTheModeOfTheSpec) {
   EXPECT_FALSE(has(journal, kNew, known));
   EXPECT_TRUE(has(journal, kExisting, known));
   EXPECT_TRUE(has(journal, kNew, known, true)) << "one that has not run when the others are a cluster";
-  EXPECT_TRUE(has(journal, kNew, "--initial-cluster-token=" + journal.token + ".demo-a", true)) << "its ID depends on it";
+  EXPECT_TRUE(has(journal, kNew, "--initial-cluster-token=" + journal.token + ".demo-a", true))
+      << "its ID depends on it";
   journal.target.bootstrap = {plan::BootstrapMode::kDiscovery, {"http://a:1", "http://b:1"}, "mine", "", "", ""};
   EXPECT_TRUE(has(journal, kNew, "--discovery-token=mine"));
   EXPECT_TRUE(has(journal, kNew, "--discovery-endpoints=http://a:1,http://b:1"));
@@ -329,7 +341,8 @@ TEST(Objects, InitialMembersFindEachOtherByTheModeOfTheSpec) {
   const PodSettings joining{
       .survivor = "", .pull_secrets = {}, .formed = true, .listed_urls = {{"demo-b", {"http://b.zone:2380"}}}};
   const std::vector<std::string> all = arguments_of(pod_object(live_cluster(), member, journal, joining));
-  EXPECT_EQ(all[2], "--initial-cluster=demo-a=http://demo-a.demo-peer.ns.svc.example.org:2380,demo-b=http://b.zone:2380")
+  EXPECT_EQ(all[2],
+            "--initial-cluster=demo-a=http://demo-a.demo-peer.ns.svc.example.org:2380,demo-b=http://b.zone:2380")
       << "a member that joins names the others as they are listed";
 }
 

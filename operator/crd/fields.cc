@@ -111,8 +111,8 @@ void Fields::duration(std::string_view key, int64_t& ms) {
   std::string text = ms == 0 ? "" : format_short_duration(ms * kNanosPerMs);
   field(key, text);
   if (!reading() || text.empty()) return;
-  ms = parse_duration(text).value_or(0) / kNanosPerMs;
-  if (ms <= 0) reject(key, "expected a duration such as 90s, 5m or 24h, got \"" + text + "\"");
+  ms = parse_duration_with_days(text).value_or(0) / kNanosPerMs;
+  if (ms <= 0) reject(key, "expected a duration such as 90s, 24h or 7d, got \"" + text + "\"");
 }
 
 void Fields::seconds(std::string_view key, int64_t& ms) {

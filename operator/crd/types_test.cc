@@ -23,6 +23,14 @@ TEST(Types, DefaultsOfAnEmptySpec) {
   EXPECT_FALSE(cluster->meta.terminating);
 }
 
+TEST(Types, DurationsMayBeInDays) {
+  json object = minimal();
+  object["spec"] = {{"tls", {{"mode", "Auto"}, {"lifetime", "30d"}}}};
+  auto cluster = parse_cluster(object);
+  ASSERT_TRUE(cluster.is_ok()) << cluster.status().to_string();
+  EXPECT_EQ(cluster->spec.tls.lifetime_ms, int64_t{30} * 86'400'000);
+}
+
 TEST(Types, ErrorsNameTheField) {
   const std::pair<json, std::string> cases[] = {
       {{{"replicas", "three"}}, "spec.replicas: expected integer, got string"},

@@ -58,6 +58,7 @@ TEST(Cron, Macros) {
   expect_runs("@monthly", "Etc/GMT-1", kThursday, {"2026-01-31 23:00"});
   for (const char* rule : {"@yearly", "@annually"}) expect_runs(rule, "", kThursday, {"2027-01-01 00:00"});
   expect_runs("@every 1h30m", "Asia/Kathmandu", "1970-01-01 00:07", {"1970-01-01 01:30", "1970-01-01 03:00"});
+  expect_runs("@every 2d", "", "1970-01-01 00:07", {"1970-01-03 00:00", "1970-01-05 00:00"});
 }
 
 TEST(Cron, LeapDays) { expect_runs("0 0 29 2 *", "", "2095-01-01 00:00", {"2096-02-29 00:00", "2104-02-29 00:00"}); }
@@ -102,7 +103,7 @@ TEST(Cron, ErrorsSayWhatToDo) {
   for (const char* rule : {"60 * * * *", "1, * * * *", "-1 * * * *", "1-2-3 * * * *", "99999999999 * * * *"})
     expect_error(rule, "", "0 to 59");
   for (const char* rule : {"*/0 * * * *", "*/ * * * *", "*/2/3 * * * *"}) expect_error(rule, "", "above 0");
-  for (const char* rule : {"@every", "@every 0s", "@every 1500ms", "@every -1h", "@every 1d"})
+  for (const char* rule : {"@every", "@every 0s", "@every 1500ms", "@every -1h", "@every 1w"})
     expect_error(rule, "", "whole seconds");
   for (const char* rule : {"TZ=UTC 0 0 * * *", "CRON_TZ=UTC @daily"}) expect_error(rule, "", "timeZone");
   for (const char* rule : {"@reboot", "@daily 3"}) expect_error(rule, "", "@hourly");

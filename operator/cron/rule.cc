@@ -98,7 +98,7 @@ Result<Rule> parse_fields(const std::vector<std::string>& words) {
 
 Result<Rule> parse_interval(const std::vector<std::string>& words) {
   constexpr int64_t kSecondNs = 1'000'000'000;
-  const int64_t interval_ns = words.size() == 2 ? parse_duration(words[1]).value_or(0) : 0;
+  const int64_t interval_ns = words.size() == 2 ? parse_duration_with_days(words[1]).value_or(0) : 0;
   if (interval_ns < kSecondNs || interval_ns % kSecondNs != 0) {
     return invalid_argument("@every needs a duration of whole seconds, such as 10s or 1h30m");
   }

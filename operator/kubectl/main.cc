@@ -45,7 +45,7 @@ void add_change_flags(CLI::App& app, Options& o) {
   app.get_option("cluster")->required();
   app.add_flag("--wait", o.wait, "Wait for the result (default); --wait=false returns immediately");
   const auto set_timeout = [&o](const std::string& text) {
-    o.timeout = std::chrono::nanoseconds(parse_duration(text).value_or(-1));
+    o.timeout = std::chrono::nanoseconds(parse_duration_with_days(text).value_or(-1));
     if (o.timeout.count() < 0) throw CLI::ValidationError("--timeout", "expected a duration such as 90s or 1h");
   };
   app.add_option_function<std::string>("--timeout", set_timeout, "How long to wait; 0 waits forever (default: 30m)");

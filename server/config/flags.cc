@@ -508,9 +508,8 @@ Result<Parsed> parse(const Flag& flag, std::string_view value) {
       if (!parse_integer(value, p.number)) return bad_value(flag, value, "expected an integer");
       return p;
     case Kind::kDurationMs:
-      if (!parse_duration_ms(value, p.number))
-        return bad_value(flag, value, "expected a duration such as 300ms, 5s or 1h30m");
-      return p;
+      if (parse_duration_ms(value, p.number, std::string_view(flag.name).starts_with("fairlead-"))) return p;
+      return bad_value(flag, value, "expected a duration such as 300ms, 5s or 1h30m");
     case Kind::kBytes:
       if (!parse_bytes(value, p.number)) return bad_value(flag, value, "expected a size such as 1048576, 64MiB or 2GiB");
       return p;

@@ -31,6 +31,13 @@ TEST(Options, TakesBothDashesAndBothForms) {
   EXPECT_EQ(o->election_timeout_ms, 500);
 }
 
+TEST(Options, OnlyFairleadsOwnFlagsAcceptDays) {
+  auto o = parse_options({"--fairlead-scrub-interval=7d"}, no_environment());
+  ASSERT_TRUE(o.is_ok()) << o.status().to_string();
+  EXPECT_EQ(o->fairlead_scrub_interval_ms, 7 * 86'400'000);
+  EXPECT_FALSE(parse_options({"--corrupt-check-time=7d"}, no_environment()).is_ok());
+}
+
 Environment environment_of(std::map<std::string, std::string> variables) {
   return [variables](const std::string& name) -> std::optional<std::string> {
     auto found = variables.find(name);

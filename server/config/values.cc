@@ -61,8 +61,8 @@ bool parse_bool(std::string_view text, bool& out) {
   return false;
 }
 
-bool parse_duration_ms(std::string_view text, int64_t& out) {
-  std::optional<int64_t> nanos = parse_duration(text);
+bool parse_duration_ms(std::string_view text, int64_t& out, bool with_days) {
+  std::optional<int64_t> nanos = with_days ? parse_duration_with_days(text) : parse_duration(text);
   out = nanos.value_or(0) / kNanosPerMs;
   return nanos.has_value();
 }

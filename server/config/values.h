@@ -11,7 +11,7 @@ namespace fairlead::server {
 bool parse_integer(std::string_view text, int64_t& out);
 bool parse_bool(std::string_view text, bool& out);
 // "1h30m", "-1.5s", "300ms", "0"; milliseconds, what is below one is cut off.
-bool parse_duration_ms(std::string_view text, int64_t& out);
+bool parse_duration_ms(std::string_view text, int64_t& out, bool with_days = false);
 std::string duration_text(int64_t ms);  // "1h30m0s", "300ms"; as Go prints it
 // "1048576", "64MiB", "2GiB".
 bool parse_bytes(std::string_view text, int64_t& out);
