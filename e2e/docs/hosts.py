@@ -73,7 +73,9 @@ class Host(Shell):
         self._init = self._container.wait_until(f"systemd on {self.name}", self._find_init)
         variables = ["HOME=/root", "USER=root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"]
         variables += ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
-        self.enter = ["nsenter", "--all", "--root", f"--target={self._init}", "env", "--ignore-environment", "--chdir=/root", *variables]
+        # nsenter ignores the signals that stop a command, so that it waits for that command and returns its exit code.
+        self.enter = ["env", "--ignore-signal=INT,TERM", "nsenter", "--all", "--root", f"--target={self._init}"]
+        self.enter = [*self.enter, "env", "--default-signal", "--ignore-environment", "--chdir=/root", *variables]
         # A replacement keeps the hardware address, so that the other hosts' ARP entries stay valid.
         hardware = "02:00:" + ":".join(f"{int(part):02x}" for part in self.address.split("."))
         run(*self.enter, "sh", "-ec", f"ip link set host0 address {hardware} up; ip address add {self.address}/16 dev host0")
@@ -92,7 +94,7 @@ class Host(Shell):
         """Kills every process at once. The disk remains."""
         if self._init and self._container.running():
             os.kill(self._init, signal.SIGKILL)
-            self._container.wait()
+            self._container.wait()  # It removes the host's network link, which a replacement must not meet.
         self._container.kill()
         self._init = 0
         for group in self._groups:
@@ -118,8 +120,11 @@ class Host(Shell):
 
 
 def _remove_group(group: Path) -> bool:
+    """Kills the processes of a host's control group, which outlive systemd-nspawn, and tries to remove the group."""
     for directory, _, _ in os.walk(group, topdown=False):
         with contextlib.suppress(OSError):
+            for pid in Path(directory, "cgroup.procs").read_text().split():
+                os.kill(int(pid), signal.SIGKILL)
             os.rmdir(directory)
     return not group.exists()
 

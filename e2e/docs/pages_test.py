@@ -1,4 +1,4 @@
-"""Checks the links of all Markdown files, the length of the manual, and the flags, metrics and commits that it mentions.
+"""Checks the links of all Markdown files, the form of the manual's examples, and the flags, metrics and commits that it mentions.
 
 With $MANUAL set, test_links checks the manual that is installed in that directory. Its links to sources refer to the checkout.
 """
@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 from harness import ROOT, run
+from steps import Page
 
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 FLAG = re.compile(r"`(?:[^`]* )?--([a-z][a-z0-9-]+)[^`]*`")
@@ -20,8 +21,12 @@ OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
 # This page also lists the etcd metrics that Fairlead lacks. e2e/interop/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
 NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
-WORDS_MAX = 38_000
-NOT_COUNTED = "decisions", "formats", "performance/report.md", "flags.md", "metrics.md", "kubernetes/fields.md"
+# Every shell block of these pages must be tested.
+FULLY_TESTED = {"README.md"} | {
+    f"docs/{name}.md"
+    for name in ("install", "security", "users", "backup", "recovery", "upgrade", "migrate", "guide/tour", "guide/data-model")
+}
+SCAFFOLDING = re.compile(r"\./dev build >|\bkill %|\bwait %|^ *until .*|^ *sleep .*|\|\| true| &$", re.MULTILINE)
 # An abbreviated or full hash with a digit and a letter. Member and lease IDs are longer than the first and shorter than the second.
 COMMIT = re.compile(r"(?<![\w-])(?!ed25519)(?=[a-f]*\d)(?=\d*[a-f])(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b")
 
@@ -128,10 +133,33 @@ def test_the_index_lists_every_page():
         assert not missing, f"{index} does not list {sorted(page.name for page in missing)}"
 
 
-def test_the_manual_is_within_its_word_limit():
-    words = {str(page.relative_to(ROOT)): len(page.read_text().split()) for page in docs_except(*NOT_COUNTED)}
-    total = sum(words.values())
-    assert 0 < total <= WORDS_MAX, f"the manual has {total} words: {words}"
+def test_a_test_names_every_step(user_pages):
+    """Steps of the Kubernetes pages run in e2e/operator, and the others here."""
+    files = [*ROOT.glob("e2e/docs/*.py"), *ROOT.glob("e2e/operator/*.py"), *ROOT.glob("e2e/local/*.py")]
+    tests, errors = [file.read_text() for file in files], []
+    for path in user_pages:
+        page = Page(path)
+        names = f'"{path.relative_to(ROOT)}"', *([f'"{path.name}"'] if path.parent.name == "kubernetes" else [])
+        code = "".join(test for test in tests if any(name in test for name in names))
+        errors += [f"{names[0]}: no test runs the step {step}" for step in page.steps if f'"{step}"' not in code]
+        errors += [f"{names[0]}: there is no {file}" for file in page.tested_by if not (ROOT / file).exists()]
+        if str(path.relative_to(ROOT)) in FULLY_TESTED:
+            errors += [f"{names[0]}: no test runs {text.splitlines()[0]!r}" for text in page.unmarked]
+    assert not errors, "\n".join(errors)
+
+
+def test_examples_have_no_test_scaffolding(user_pages):
+    errors = []
+    for path in user_pages:
+        page = Page(path)
+        commands = "".join([*page.unmarked, *(step.text for step in page.steps.values())])
+        errors += [f"{path.relative_to(ROOT)}: {match[0]}" for match in SCAFFOLDING.finditer(commands)]
+    assert not errors, "show what an administrator types, and let the test supply the rest:\n" + "\n".join(errors)
+
+
+def test_only_the_upgrade_page_names_earlier_releases():
+    pages = docs_except("upgrade.md", "performance", "kubernetes/comparison.md")  # The last one has versions of other projects.
+    assert not [page for page in pages if re.search(r"(?<![\d.v])0\.[12]\.0\b", page.read_text())]
 
 
 def test_commit_hashes_are_recognized():

@@ -49,7 +49,8 @@ class Page:
         self.tested_by: list[str] = []
         self.unmarked: list[str] = []
         awaiting_output = None
-        for match in HEADING_OR_BLOCK.finditer((ROOT / path).read_text()):
+        source = (ROOT / path).read_text()
+        for match in HEADING_OR_BLOCK.finditer(source):
             text = re.sub(f"(?m)^{match['indent'] or ''}", "", match["text"] or "")
             if name := match["name"]:
                 assert name not in self.steps, f"{path} has two steps named {name}"
@@ -61,6 +62,8 @@ class Page:
             elif match["language"] == "text" and awaiting_output:
                 self.steps[awaiting_output] = dataclasses.replace(self.steps[awaiting_output], output=tuple(text.splitlines()))
             awaiting_output = name if match["language"] == "sh" else None
+        marks = len(re.findall(r"(?m)^ *<!-- (step|tested)", source))
+        assert marks == len(self.steps) + len(self.tested_by), f"{path} has a mark that is unknown, or not directly above a block"
 
     def __getitem__(self, name: str) -> Step:
         return self.steps[name]

@@ -1,6 +1,6 @@
 """The row docker-run. Like the shell blocks of the docs, it uses Podman as `docker` in a private network."""
 
-import blocks
+from podman import docker_shell
 
 LINES = r"""
 set -xo pipefail
@@ -31,5 +31,5 @@ docker stop -t 120 read-only
 
 
 def test_docker_run(work):
-    code, output = blocks.run(LINES, f"{work}/run", docker=True)
-    assert code == 0, output
+    with docker_shell(work) as shell:
+        shell.run(LINES, seconds=1200)
