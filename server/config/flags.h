@@ -1,4 +1,4 @@
-// The one table of flags: the command line, the environment, the config file, --help and docs/flags.md come from it.
+// The one table of flags: the command line, the environment, the config file and --help come from it.
 //
 // States. A flag `works`; or it is `not needed`: accepted, and one warning at start says what takes its place (at most
 // kNotNeededMax of these); or it is `refused`, because obeying it would be unsafe or it stands for something that is
@@ -29,7 +29,7 @@ struct Flag {
   Kind kind;
   void* (*field)(Options&);  // nullptr: the value is checked and not kept
   const char* usage;
-  const char* test = "";  // what covers it: "FILE: TEST", as docs/flags.md shows it
+  const char* test = "";  // what covers it: "FILE: TEST", which tools/tidy/flags.py checks
   FlagState state = FlagState::kWorks;
   const char* note = "";          // not needed: what takes its place; refused: why, and what to do instead
   const char* default_text = "";  // where there is no field to take it from

@@ -180,7 +180,7 @@ struct LogRotationConfig {
 Result<LogRotationConfig> parse_log_rotation(const std::string& json);
 
 std::string help_text(std::string_view program = "etcd");  // in the shape of etcd's
-std::string flags_markdown();                              // docs/flags.md
+std::string flags_markdown();                              // compared with docs/flags.md
 
 // "http://a:1, HTTPS://b:2," -> the URLs as base/url.h writes them.
 Result<std::vector<std::string>> split_urls(std::string_view flag, const std::string& urls);

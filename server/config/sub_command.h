@@ -1,4 +1,4 @@
-// The sub-commands `gateway start` and `grpc-proxy start`: their flags, --help, and their part of docs/flags.md.
+// The sub-commands `gateway start` and `grpc-proxy start`: their flags, --help, and their Markdown tables.
 //
 // Grammar, as etcd's: two dashes; --flag value and --flag=value; a boolean takes its value only after '='; a list is
 // separated by commas and may be given several times. No environment variables. Unlike etcd, a word that belongs to no
