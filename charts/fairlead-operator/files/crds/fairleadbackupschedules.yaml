@@ -109,7 +109,7 @@ spec:
                 minProperties: 1
                 properties:
                   last: {type: integer, format: int32, minimum: 1, maximum: 500, description: Number of most recent backups to keep.}
-                  within: {type: string, pattern: '^[1-9][0-9]{0,4}(m|h)$', description: "Keeps all backups taken within this duration before the newest one, such as 48h."}
+                  within: {type: string, pattern: '^([1-9][0-9]{0,4}(m|h)|[1-9][0-9]{0,3}d)$', description: "Keeps all backups taken within this duration before the newest one, such as 48h or 7d."}
                   daily: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of days (in UTC) for which the last backup of the day is kept.}
                   weekly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of weeks for which the last backup of the week is kept.}
                   monthly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of months for which the last backup of the month is kept.}

@@ -95,9 +95,9 @@ spec:
                     enum: [Periodic, Revision]
                     default: Periodic
                   retention:
-                    description: How much history to keep. A duration such as 1h for Periodic, or a number of revisions for Revision.
+                    description: How much history to keep. A duration such as 1h or 7d for Periodic, or a number of revisions for Revision.
                     type: string
-                    pattern: '^[1-9][0-9]*(s|m|h)?$'
+                    pattern: '^([1-9][0-9]*(s|m|h)?|[1-9][0-9]{0,3}d)$'
                     maxLength: 16
               scheduling:
                 description: Scheduling constraints for member pods. The fields are those of a pod spec. A change replaces the pods one at a time.
@@ -283,12 +283,12 @@ spec:
                   lifetime:
                     description: Validity period of certificates, at least 10m, or 1h with cert-manager. They are renewed after two thirds of this period. A change takes effect with the next certificate.
                     type: string
-                    pattern: '^([1-9][0-9]{1,5}m|[1-9][0-9]{0,5}h)$'
+                    pattern: '^([1-9][0-9]{1,5}m|[1-9][0-9]{0,5}h|[1-9][0-9]{0,3}d)$'
                     default: 2160h
                   overlap:
                     description: How long both the old and the new CA are trusted during a rotation. Clients must reload the Secret NAME-client within this time.
                     type: string
-                    pattern: '^[1-9][0-9]{0,5}(s|m|h)$'
+                    pattern: '^([1-9][0-9]{0,5}(s|m|h)|[1-9][0-9]{0,3}d)$'
                     default: 24h
               auth:
                 description: Enables authentication by user name and password, or by client certificate. Requires TLS. A change takes effect immediately.
@@ -344,7 +344,7 @@ spec:
                       recoveryWindow:
                         description: How far back a restore must be able to go. Older files are deleted.
                         type: string
-                        pattern: '^[1-9][0-9]{0,5}(m|h)$'
+                        pattern: '^([1-9][0-9]{0,5}(m|h)|[1-9][0-9]{0,3}d)$'
                         default: 168h
               replication:
                 description: Makes this cluster follow a source whenever it is not a primary. Only a FairleadOperation promotes or demotes a cluster that has data. A change replaces the replicator pod.
