@@ -76,32 +76,61 @@ setup_packages() {
   locked "$cache_dir/apt" install_packages "${missing[@]}"
 }
 
+apt_wait_seconds=${FAIRLEAD_APT_WAIT:-900}
+apt_policy=/usr/sbin/policy-rc.d
+
+# retry_while_apt_is_locked COMMAND...: repeats a command that runs apt-get with LC_ALL=C, while another process holds one of apt's
+# locks. apt-get itself can wait only for the lock of dpkg, not for those of the package lists and the archives.
+retry_while_apt_is_locked() {
+  local errors holder code announced='' begin=$SECONDS
+  mkdir -p "$log_dir" && errors=$(mktemp "$log_dir/apt-errors-XXXX") || return
+  while true; do
+    code=0
+    "$@" 2>"$errors" || code=$?
+    [ "$code" != 0 ] && holder=$(grep -aom 1 'Could not get lock .*' "$errors") || break
+    holder=${holder#Could not get lock }
+    [ $((SECONDS - begin)) -lt "$apt_wait_seconds" ] || fail "apt is still locked after $apt_wait_seconds s: $holder" \
+      "try again when that process has exited, or set FAIRLEAD_APT_WAIT to more seconds"
+    [ "$holder" = "$announced" ] || note "waiting up to $apt_wait_seconds s for apt's lock $holder"
+    announced=$holder
+    sleep 2
+  done
+  cat "$errors" >&2
+  rm "$errors"
+  return "$code"
+}
+
 install_packages() {
-  local missing code=0
+  local missing
   mapfile -t missing < <(missing_packages "$@") # the previous holder of the lock may have installed them
   [ ${#missing[@]} -gt 0 ] || return 0
   say "Installing Debian packages: ${missing[*]}"
   export DEBIAN_FRONTEND=noninteractive
-  quietly "package lists" "$log_dir/apt-update.log" apt-get -q -o Acquire::Retries=1 -o Acquire::http::Timeout=10 update ||
+  retry_while_apt_is_locked quietly "package lists" "$log_dir/apt-update.log" \
+    env LC_ALL=C apt-get -q -o Acquire::Retries=1 -o Acquire::http::Timeout=10 update ||
     fail "apt-get update failed" "check the network connection"
-  # policy-rc.d keeps Debian from starting the services of packages such as containerd and prometheus.
-  # The demo starts its own instances.
-  local policy=/usr/sbin/policy-rc.d made_policy=
-  if [ ! -e $policy ]; then
-    printf '#!/bin/sh\nexit 101\n' >$policy
-    chmod 755 $policy
-    made_policy=1
-    on_interrupt="rm -f $policy"
-  fi
-  quietly "packages" "$log_dir/apt-install.log" apt-get -q -y -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
-    install --no-install-recommends "${missing[@]}" || code=$?
-  [ -z "$made_policy" ] || rm -f $policy
-  on_interrupt=
-  trap - INT TERM
-  [ "$code" != 0 ] || return 0
+  ! retry_while_apt_is_locked install_without_services "${missing[@]}" || return 0
   # apt-get update only warns about a source that it cannot reach.
   grep '^W: ' "$log_dir/apt-update.log" | sed 's/^/   | /' >&2 || true
   fail "apt-get install failed" "the reason is above"
+}
+
+# policy-rc.d keeps Debian from starting the services of packages such as containerd and prometheus. The demo starts its own instances.
+# The file also affects other installations, so it must not exist while ./dev waits for one.
+install_without_services() {
+  local code=0 made_policy=
+  if [ ! -e $apt_policy ]; then
+    printf '#!/bin/sh\nexit 101\n' >$apt_policy
+    chmod 755 $apt_policy
+    made_policy=1
+    on_interrupt="rm -f $apt_policy"
+  fi
+  quietly "packages" "$log_dir/apt-install.log" env LC_ALL=C apt-get -q -y -o DPkg::Lock::Timeout=0 -o Dpkg::Options::=--force-confold \
+    install --no-install-recommends "$@" || code=$?
+  [ -z "$made_policy" ] || rm -f $apt_policy
+  on_interrupt=
+  trap - INT TERM
+  return "$code"
 }
 
 # unpack_packages DIRECTORY PACKAGE...: extracts packages whose installation would add a service or many dependencies.
@@ -109,7 +138,7 @@ unpack_packages() { once "$1" "Debian's ${*:2}" unpack_into "$1.new" "${@:2}"; }
 unpack_into() (
   rm -rf "$1" && mkdir -p "$1" && cd "$1" || exit
   shift
-  apt-get download "$@" || { apt-get -q update && apt-get download "$@"; } || exit
+  apt-get download "$@" || { retry_while_apt_is_locked env LC_ALL=C apt-get -qq update && apt-get download "$@"; } || exit
   for package in *.deb; do dpkg-deb -x "$package" . && rm "$package" || exit; done
 )
 
