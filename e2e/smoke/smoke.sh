@@ -50,7 +50,7 @@ run_smoke() {
   make_images
   go_programs helm
   kube_up
-  etcd_bin=$(etcd_bin_dir)
+  etcd_bin=$(module_dir "$(etcdctl_module)")
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   import_images

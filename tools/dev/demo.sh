@@ -45,7 +45,6 @@ context_kubernetes() {
   mkdir -p "$run" "$logs"
   touch "$state_dir/.fairlead-state"
   if [ -n "${FAIRLEAD_IMAGE:-}" ] && [ -n "${FAIRLEAD_OPERATOR_IMAGE:-}" ]; then
-    go_programs etcd
     note "images: $FAIRLEAD_IMAGE, $FAIRLEAD_OPERATOR_IMAGE"
   else
     build_programs kubectl-fairlead
@@ -141,12 +140,13 @@ run_demo() {
   on_interrupt=interrupted
   trap 'interrupted; exit 130' INT TERM
   if [ -n "$context" ]; then context_kubernetes; else own_kubernetes; fi
-  etcd_bin=$(etcd_bin_dir)
+  go_programs "$(etcdctl_module)"
+  etcd_bin=$(module_dir "$(etcdctl_module)")
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   tell "Installing the operator with Helm" step_operator
   tell "Creating a cluster of three members" step_cluster
-  tell "Writing and reading with etcdctl $etcd_version" step_use
+  tell "Writing and reading with etcdctl $("$etcd_bin/etcdctl" version | sed -n 's/^etcdctl version: //p')" step_use
   start_prometheus # it has scraped the members when its figures are shown
   tell "Deleting the leader's pod under write load" leader_dies deleted
   tell "Changing a setting on all members under write load" settings_change

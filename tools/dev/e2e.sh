@@ -24,7 +24,8 @@ kube_up() {
   [[ $nodes =~ ^([1-$nodes_max]|)$ ]] || fail "--nodes is a number from 1 to $nodes_max, not '$nodes'"
   [ "$store" = etcd ] || build_programs fairlead
   say "Preparing Kubernetes, CoreDNS and etcdctl"
-  go_programs etcd kubernetes coredns
+  go_programs "$(etcdctl_module)" kubernetes coredns
+  [ "$store" = ours ] || go_programs etcd
   store_program=$bin_dir/fairlead
   [ "$store" = ours ] || store_program=$(etcd_bin_dir)/etcd
   export store_program
@@ -68,7 +69,9 @@ clean_up() {
 kube_env() {
   [ -e "$admin_kubeconfig" ] || fail "no Kubernetes of ours is up" "./dev demo or ./dev e2e kube up starts one"
   need_go # it names the folders that programs are kept in
-  echo "export KUBECONFIG='$admin_kubeconfig' PATH='$(module_dir kubernetes):$(module_dir etcd):$(module_dir helm):$bin_dir':\"\$PATH\""
+  local path
+  path=$(module_dir kubernetes):$(module_dir "$(etcdctl_module)"):$(module_dir helm):$bin_dir
+  echo "export KUBECONFIG='$admin_kubeconfig' PATH='$path':\"\$PATH\""
 }
 
 verb_e2e() {

@@ -1,4 +1,4 @@
-# Programs of other projects, built from Go modules once and kept: Kubernetes, the reference etcd, CoreDNS, Helm, an S3 server.
+# Programs of other projects, built from Go modules once and kept: Kubernetes, the reference etcd, CoreDNS, Helm and others.
 # The folder of a program's cache carries the version and a hash of module files and flags, so that a
 # change of either builds anew and never uses what is stale.
 
@@ -62,6 +62,10 @@ module() {
       module_packages=(helm.sh/helm/v3/cmd/helm)
       module_flags+=(-ldflags "$(helm_ldflags)")
       ;;
+    actionlint)
+      module_names=(actionlint)
+      module_packages=(github.com/rhysd/actionlint/cmd/actionlint)
+      ;;
     versitygw)
       module_names=(versitygw)
       module_packages=(github.com/versity/versitygw/cmd/versitygw)
@@ -77,6 +81,7 @@ prebuilt() {
   case ${FAIRLEAD_PREBUILT:-0}:$1 in
     1:kubernetes) prebuilt_packages=("kubernetes-server=1.34.3" "kubernetes-client=1.34.3") ;;
     1:helm) prebuilt_packages=("kubernetes-helm=4.2.0") ;;
+    1:etcdctl) [ "$host_arch" = amd64 ] && prebuilt_packages=("etcd=3.4.16") ;;
     1:coredns) prebuilt_packages=("coredns=1.8.4") ;;
     *) return 1 ;;
   esac
@@ -96,6 +101,8 @@ module_dir() {
   echo "$cache_dir/$1-$hash"
 }
 etcd_bin_dir() { module_dir etcd; }
+# The demo needs only a client, for which conda-forge's old etcd is sufficient. The module etcd is always the reference version.
+etcdctl_module() { if prebuilt etcdctl; then echo etcdctl; else echo etcd; fi; }
 
 # go_programs MODULE...: builds what is not in the cache yet; a line for each program.
 go_programs() {
