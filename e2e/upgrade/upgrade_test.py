@@ -4,11 +4,12 @@ import re
 import time
 
 import pytest
-from harness import Cluster, programs, wait_for
+from harness import ROOT, Cluster, programs, wait_for
 from history import check, longest_pause
 from load import LEASE_SECONDS, Load
 
 NEW = programs.FAIRLEAD
+LEVEL_OF_COMPRESSION = 6
 # Long timeouts keep the leader stable on a busy machine. The log is short, so that a lagging member needs a snapshot.
 FLAGS = (
     "--heartbeat-interval",
@@ -47,6 +48,11 @@ def feature_level(member):
     return member.metrics().get("fairlead_feature_level", 0)
 
 
+def newest_feature_level():
+    header = (ROOT / "server/state/feature_level.h").read_text()
+    return max(int(level) for level in re.findall(r"kLevel\w+ = (\d+);", header))
+
+
 def saved_by_defragmentation(member):
     """Returns the number of bytes that compression saves afterwards."""
     count = "etcd_disk_backend_defrag_duration_seconds_count"
@@ -82,7 +88,8 @@ def test_rolling_upgrade_and_downgrade(release, work, short, request, record_pro
     load.wait_for_writes()
     move_leader(cluster, first)
     load.wait_for_writes(300)
-    assert saved_by_defragmentation(first) == 0
+    saved = saved_by_defragmentation(first)
+    assert saved == 0 if feature_level(first) < LEVEL_OF_COMPRESSION else saved > 400_000
     replace(first, old, kill=not short)
     load.wait_for_writes()
     if not short:
@@ -102,20 +109,26 @@ def test_rolling_upgrade_and_downgrade(release, work, short, request, record_pro
         replace(second, NEW, kill=True)
         load.wait_for_writes()
 
-    level = feature_level(first)
+    level, newest = feature_level(first), newest_feature_level()
     assert feature_level(second) == level
     replace(third, NEW)
-    wait_for("the feature level to rise", lambda: all(feature_level(member) > level for member in cluster))
+    wait_for("the newest feature level", lambda: all(feature_level(member) == newest for member in cluster))
     load.wait_for_writes(300)
     assert saved_by_defragmentation(first) > 400_000
 
-    # The release now rejects the data directory, reports the reason and leaves the data intact.
-    first.stop()
-    first.program = old
-    assert first.spawn().wait() != 0
-    assert re.search("format|version|level|newer", first.lines()[-1])
-    first.program = NEW
-    first.start()
+    if level == newest:
+        # The level has not risen, so a downgrade is still possible.
+        replace(first, old)
+        load.wait_for_writes()
+        replace(first, NEW)
+    else:
+        # The release now rejects the data directory, reports the reason and leaves the data intact.
+        first.stop()
+        first.program = old
+        assert first.spawn().wait() != 0
+        assert re.search("format|version|level|newer", first.lines()[-1])
+        first.program = NEW
+        first.start()
     load.wait_for_writes()
 
     history = load.finish()

@@ -11,7 +11,7 @@ host_arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 etcd_version=3.7.5
 kubernetes_version=1.37.3
 # Earlier releases. The current build must interoperate with their programs and read their data.
-released_commits=(0aa57c2 2119c7e)
+released_commits=(0aa57c2 2119c7e b3cbb97)
 released_commit=${released_commits[0]}
 # The Go that setup.sh installs if the machine's is missing or too old.
 go_version=1.26.8
