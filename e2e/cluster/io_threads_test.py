@@ -25,6 +25,14 @@ def test_the_default_on_two_cpus_is_no_thread(work):
     assert (io_threads(member), member.metrics()["fairlead_io_threads"]) == (["fairlead-io-0", "fairlead-io-1"], 2)
 
 
+@pytest.mark.parametrize("count", [0, 2])
+def test_members_inherit_the_count_from_the_test_run(work, monkeypatch, count):
+    """`./dev test io-threads` depends on this, and the harness removes all other ETCD_ variables."""
+    monkeypatch.setenv("ETCD_FAIRLEAD_IO_THREADS", str(count))
+    for member in Cluster(work, program=SERVER).start():
+        assert len(io_threads(member)) == member.metrics()["fairlead_io_threads"] == count
+
+
 @pytest.mark.parametrize("value", ["-1", "65", "many"])
 def test_an_invalid_count_is_rejected(work, value):
     member = Member(work, program=SERVER, env=DEFAULT).spawn(f"--fairlead-io-threads={value}")

@@ -20,7 +20,7 @@ declare -gA requirement_groups=(
     libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libpugixml-dev libgtest-dev libbenchmark-dev"
   [cross]="@build g++-${cross_cpu/_/-}-linux-gnu qemu-user"
   [sanitizers]="@build clang$clang_suffix libclang-rt$clang_suffix-dev llvm$clang_suffix"
-  [linters]="@build git clang-format-22 clang-tidy-22 shellcheck python3-venv"
+  [linters]="@build +go git clang-format-22 clang-tidy-22 shellcheck python3-venv"
   [package]="@build dpkg-dev binutils"
   [package_test]="+root @package @kubernetes apache2-utils debootstrap dnsmasq-base etcd-client man-db podman skopeo"
   [e2e]="@build +go iproute2 jq procps netbase python3-yaml"
@@ -100,7 +100,7 @@ test_requirements() {
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;
-    replication) echo +history @interop ;;
+    replication | io-threads) echo +history @interop ;;
     upgrade) echo +history @build ;;
     v2-clients) echo @v2_clients ;;
   esac

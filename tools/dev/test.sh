@@ -185,6 +185,21 @@ released_jobs() { pytest_job released --isolated e2e/released "$@"; }
 replication_jobs() { pytest_job replication e2e/replication "$@"; }
 upgrade_jobs() { pytest_job upgrade e2e/upgrade "$@"; }
 
+# Members have I/O threads by default from three CPUs on, and the other suites use the default. These jobs set the count.
+io_threads_jobs() {
+  local count counts=(2)
+  [ "$(nproc)" -lt 3 ] || counts+=(0)
+  for count in "${counts[@]}"; do
+    pytest_job "io-threads-$count" "ETCD_FAIRLEAD_IO_THREADS=$count" -n 3 e2e/cluster e2e/replication "$@"
+  done
+}
+test_io_threads() {
+  build_programs fairlead fairleadctl fairlead-bench
+  say "The cluster and replication suites with a given number of I/O threads"
+  io_threads_jobs "$@"
+  run_jobs 1
+}
+
 # The tests that need only the build. The end-to-end tests mostly wait, so the simulator runs beside them at a low priority.
 test_product() {
   build_programs fairlead-bench # The cluster tests use it as their load.
@@ -259,6 +274,7 @@ verb_test() {
       build_all
       test_product
       test_external
+      test_io_threads
       ;;
     external)
       [ $# = 1 ] || fail "'./dev test external' takes no arguments" "./dev help lists the suites that it runs"
@@ -270,6 +286,9 @@ verb_test() {
       [ "$1" != cluster ] || build_programs fairlead-bench
       "${1//-/_}_jobs" "${@:2}"
       run_jobs 1
+      ;;
+    io-threads)
+      test_io_threads "${@:2}"
       ;;
     upgrade)
       shift
