@@ -1,7 +1,9 @@
 # ./dev nightly: everything that is too long for each change, one part after another. A part that fails does not end the rest.
 
-# Name, then the verb of ./dev. The order is by what one wants to know first.
+# Name, then the verb of ./dev. The order is by what one wants to know first. The nightly workflow on GitHub runs one job for each.
 nightly_parts=(
+  "asan            test --sanitize asan"
+  "tsan            test --sanitize tsan"
   "test            test all"
   "fresh           test fresh"
   "debian13        test fresh debian13 clone"
@@ -24,6 +26,7 @@ nightly_parts=(
   "memory          test memory"
   "bench           bench --quick --ignore-targets"
   "housekeeping    bench --quick --ignore-targets --contender Fairlead --only housekeeping --only large"
+  "published       bench publish --quick"
   "workload        bench kubernetes --quick"
   "zookeeper       bench zookeeper --quick"
   "seeds           test sim --seconds 1200"
@@ -38,8 +41,6 @@ nightly_parts=(
   "charts          test charts --live"
   "matrix          test matrix"
   "fuzz            fuzz --seconds 300"
-  "asan            test --sanitize asan"
-  "tsan            test --sanitize tsan"
   "package         package test"
   "dockerfile      image --dockerfile"
 )
@@ -70,12 +71,17 @@ selected_parts() {
 
 nightly_requirements() {
   local words
+  [ "$*" != --list ] || return 0
   # verb_nightly reports an unknown name.
   while read -ra words; do requirements_of "${words[@]:1}"; done < <(selected_parts "$@" 2>/dev/null)
 }
 
 verb_nightly() {
   local parts words
+  if [ "$*" = --list ]; then
+    printf '%s\n' "${nightly_parts[@]%% *}"
+    return
+  fi
   nightly_summary=()
   parts=$(selected_parts "$@") || exit
   export FAIRLEAD_NIGHTLY=1 # scripts leave nothing out

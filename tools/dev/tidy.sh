@@ -1,8 +1,10 @@
 # ./dev tidy: checks layering, file and class sizes, vocabulary, and that raft, mvcc and plan do no I/O. It also lints
-# new files and checks their formatting.
+# the scripts, the GitHub workflows and new files, and checks the formatting of new files.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
+# shellcheck source=go.sh
+. "$root/tools/dev/go.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
@@ -48,6 +50,14 @@ check_scripts() {
   fi
 }
 
+# actionlint also runs shellcheck on the scripts in the workflows.
+check_workflows() {
+  local code=0
+  go_programs actionlint
+  quietly "actionlint" "$log_dir/actionlint.log" env -C "$root" "$(module_dir actionlint)/actionlint" -no-color || code=$?
+  case_result $code "GitHub workflows"
+}
+
 # Lints the files added after the commit SINCE in new_files.py.
 check_new_files() {
   local linter headers
@@ -87,6 +97,7 @@ verb_tidy() {
   check_purity "raft, mvcc" server/raft server/mvcc base
   check_purity plan operator/plan base
   check_scripts
+  check_workflows
   check_console
   check_new_files
   pytest_job tidy-tests "LINT_PYTHON=$lint_python" tools/tidy
