@@ -1,13 +1,14 @@
 """Tests ./dev and the CMake helpers on a minimal project. Installs nothing."""
 
 import concurrent.futures
+import fcntl
 import os
 import re
 import shutil
 import subprocess
 
 import pytest
-from harness import ROOT, is_alive
+from harness import ROOT, Process, is_alive
 
 USER = os.getuid() or 65534
 # These tests must not install another conda environment, so they use the active one as a system toolchain.
@@ -140,11 +141,87 @@ def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree
     assert requirements("test") == requirements("demo --local") == requirements("setup --build")
     assert [item for item in requirements("test") if item.startswith("+")] == ["+node"]
     assert {"etcd-client", "dpkg-dev"} <= requirements("test all")
-    suites = re.findall(r"^ {6}([a-z][\w-]+)", re.search(r"^  test .*?^  \w", run(tree, "./dev help").stdout, re.M | re.S)[0], re.M)
+    suites = re.findall(r"^ {6}([a-z][\w-]+)", "".join(re.findall(r"^  test.*\n(?:   .*\n)*", run(tree, "./dev help").stdout, re.M)), re.M)
     parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)
-    assert suites and parts
+    assert {"unit", "interop", "upgrade"} <= set(suites)
+    assert len(parts) == len(run(tree, "./dev nightly --list").stdout.split()) > 0
     for command in [f"test {suite}" for suite in suites] + parts:
         requirements(command)
+
+
+APT_LOCKS = {"lists": "var/lib/apt/lists/lock", "archives": "var/cache/apt/archives/lock", "dpkg": "var/lib/dpkg/lock-frontend"}
+PRIVATE_APT = """
+mkdir -p source/sample/DEBIAN system/{etc/apt/{apt.conf,preferences}.d,var/{{lib/apt/lists,cache/apt/archives}/partial,lib/dpkg,log/apt}}
+touch system/var/lib/dpkg/status system/var/{lib/apt/lists/lock,cache/apt/archives/lock,lib/dpkg/lock-frontend} source/sample/sample-file
+echo "deb [trusted=yes] copy:$root/source ./" >system/etc/apt/sources.list
+echo "Dir \\"$root/system\\"; DPkg::Options { --root=$root/system; --log=/dev/null; --force-not-root; --force-bad-path; };" >apt.conf
+cd source
+printf 'Package: sample\\nVersion: 1\\nArchitecture: all\\nMaintainer: none\\nDescription: none\\n' | tee Packages >sample/DEBIAN/control
+dpkg-deb --build sample
+printf 'Filename: sample.deb\\nSize: %s\\nSHA256: %.64s\\n' "$(stat -c %s sample.deb)" "$(sha256sum sample.deb)" >>Packages
+"""
+USE_PRIVATE_APT = "export APT_CONFIG=$root/apt.conf; . tools/dev/common.sh; . tools/dev/setup.sh; apt_policy=$root/policy-rc.d; "
+
+
+@pytest.fixture
+def apt_system(tree):
+    """A root directory for apt and dpkg. Its only source has the package `sample`, which contains /sample-file."""
+    if not USES_APT:
+        pytest.skip("the toolchain is not from apt")
+    result = run(tree, PRIVATE_APT)
+    assert result.returncode == 0, result
+    return tree / "system"
+
+
+@pytest.mark.parametrize(
+    ("lock", "command"),
+    [*((lock, "install_packages") for lock in APT_LOCKS), ("lists", "unpack_packages $root/system/unpacked")],
+    ids=[*APT_LOCKS, "unpack"],
+)
+def test_a_lock_of_apt_is_waited_for(tree, apt_system, lock, command):
+    script = f"{USE_PRIVATE_APT} {command} sample"
+    with (apt_system / APT_LOCKS[lock]).open("w") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        error = error_of(tree, f"FAIRLEAD_APT_WAIT=0; {script}")
+        assert f"still locked after 0 s: {file.name}" in error and "network" not in error
+        assert not (tree / "policy-rc.d").exists()
+        env = {"HOME": tree, "TMPDIR": tree, "root": tree, "FAIRLEAD_LOG_DIR": tree, "FAIRLEAD_CACHE": tree}
+        process = Process(tree / "waiting.log", "bash", "-ec", script, cwd=tree, user=USER, env=env).spawn()
+        message = f"waiting up to 900 s for apt's lock {file.name}. It is held by process {os.getpid()}"
+        process.wait_until("the message", lambda: any(message in log.read_text() for log in tree.glob("*.log")))
+    assert process.wait() == 0 and list(apt_system.rglob("sample-file"))
+
+
+def test_other_errors_of_apt_are_reported_at_once(tree, apt_system):
+    assert "Unable to locate package absent" in error_of(tree, f"{USE_PRIVATE_APT} install_packages absent")
+
+
+@pytest.mark.parametrize(("cpus", "counts"), [(2, ["2"]), (3, ["2", "0"])])
+def test_the_io_threads_suite_sets_the_count(tree, cpus, counts):
+    for suite in ("cluster", "replication"):
+        (tree / "e2e" / suite).mkdir()
+        (tree / "e2e" / suite / f"{suite}_test.py").write_text(
+            "from harness import run\ndef test_it():\n    run('sh', '-c', 'echo $ETCD_FAIRLEAD_IO_THREADS >>counts')\n"
+        )
+    run(tree, f". tools/dev/common.sh; . tools/dev/test.sh; nproc() (echo {cpus}); io_threads_jobs; run_jobs 1")
+    assert (tree / "counts").read_text().split() == [count for count in counts for _ in range(2)]
+
+
+def test_release_notes_need_the_right_tag_and_a_changelog(tree):
+    shutil.copytree(ROOT / ".ci", tree / ".ci")
+    for name, text in {
+        "base/version.h": 'kFairleadVersion = "1.2.3";\n',
+        "charts/a/Chart.yaml": "version: 1.2.3\n",
+        "CHANGELOG.md": "# Changelog\n\n## 1.2.30\n\nLater.\n\n## 1.2.3\n\n### Added\n\nThis.\n\n## 1.2.2\n\nEarlier.\n",
+    }.items():
+        (tree / name).parent.mkdir(parents=True, exist_ok=True)
+        (tree / name).write_text(text)
+    assert run(tree, ".ci/release_notes.sh v1.2.3").stdout == "### Added\n\nThis.\n"
+    assert "must be v1.2.3" in error_of(tree, ".ci/release_notes.sh v1.2.30")
+    (tree / "CHANGELOG.md").write_text("## 1.2.3\n\n## 1.2.2\n\nEarlier.\n")
+    assert "has no text" in error_of(tree, ".ci/release_notes.sh v1.2.3")
+    (tree / "charts/a/Chart.yaml").write_text("version: 1.2.2\n")
+    assert "Chart.yaml" in error_of(tree, ".ci/release_notes.sh v1.2.3")
 
 
 def test_setup_leaves_nothing_in_the_checkout(tree):

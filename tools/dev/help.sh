@@ -5,15 +5,46 @@ verb_help() {
 ./dev COMMAND [...]     Every command installs what it needs and can be repeated.
                         Times are for 2 cores: the first run, then a run with warm caches.
 
+Start here:
+  demo --local          run the operator and a cluster as processes, and inject failures    8 min, 10 s
+  demo                  the same on a Kubernetes that it starts; needs root                 15 min, 95 s
+  demo [--local] down   stop and remove the demo                                            5 s
+  build                 build the programs into build/bin                                   8 min, 1 s
+  test                  run the tests that need only the build                              19 min, 4 min
+  test cluster [NAME]   run one suite, or those of its tests whose name contains NAME       20 s
+  fmt                   format your change                                                  5 s
+  tidy                  lint your change                                                    20 min, 1 min
+  bench --quick         compare Fairlead with etcd in one small round
+  package               build archives, Debian packages, images and charts                  20 min, 2 min
+
+Setting up and building:
   help                  this text
   setup                 install what most commands need, including Go                       2 min, 1 s
       --build           only the packages for build, test and the local demo                1 min, 1 s
   build [PROGRAM ...]   build the product, or the named programs, into build/bin            8 min, 1 s
+
+Demos:
+  demo                  start Kubernetes, the operator and a cluster, and inject failures   15 min, 95 s
+      --local [down]    without Kubernetes, root or Go: pods run as processes               8 min, 10 s
+      --context NAME    on the existing Kubernetes cluster of a kubectl context
+      down              stop and remove the demo                                            5 s
+
+Formatting and linting:
+  fmt                   format the C++ and Python files that the linters cover              5 s
+  tidy                  check layers, purity, file sizes, scripts and GitHub workflows;
+                        lint new files, and fail if one of them is not formatted            20 min, 1 min
+
+Running many suites:
   test [--seconds S]    run unit, sim (30 s), cluster, long-running, backup, local and dev;
                         needs only the build packages; prints "N passed, N failed"          19 min, 4 min
-      all               the above, and external
+      all               the above, external and io-threads
       external          suites that need third-party programs, git history or root: interop,
                         docs, examples, charts, released, and samples of the long suites    45 min, 12 min
+  nightly [PART ...]    run all suites, including those too slow for every change           13 h
+      --list            print the names of the parts
+
+Testing the server and its tools:
+  test
       unit              unit and interaction tests                                          3 min
       cluster [NAME]    three members with TLS: watch, lease, v2, backup and restore        20 s
       long-running [NAME]
@@ -21,52 +52,17 @@ verb_help() {
       backup [NAME]     backups to a directory: corruption, links, mistyped flags           5 s
       replication [NAME]
                         standbys, and live migrations of etcd and kube-apiserver            3 min
+      io-threads [NAME] cluster, long-running and replication with two I/O threads;
+                        from three CPUs on, also without I/O threads                        5 min
       console [NAME]    the web console in Chromium                                         2 min
-      dev [NAME]        this script and the test harness                                    20 s
-      fresh [demo | test | cmake] [archive | clone] [debian13] [conda]
-                        the README's quickstart, or cmake --install, at HEAD on a minimal
-                        Debian; with conda as a user without root                           20 min each
-      cross [NAME]      the other architecture under qemu: unit tests, simulator hashes,
-                        a mixed cluster and moved data directories                          70 min
-      sim [--seconds S] simulator seeds (default 150 s)
-      interop [FILE] [NAME]
-                        third-party clients, and comparisons with etcd                      10 min
-      clients [LANGUAGE] [--reference]
-                        client libraries of six languages, optionally also on etcd          15 min, 3 min
-      v2 [--sequences N] [--seed S | fresh] [--only PART[:N]] [--server etcd]
-                        generated v2 requests, compared with etcd 3.5 and 3.4
-                        (20,000 sequences take 5 min)                                       2 min, 30 s
-      v2-clients [python-etcd | etcd-3.4 | etcdctl | ctdb] [--reference] [--short] [--run REGEX]
-                        third-party tests and clients of the v2 API, on Fairlead or etcd    6 min, 2 min
-      failpoints [NAME ...]
-                        a panic and a delay at each failpoint (separate build)              10 min
-      ctl               each fairleadctl command, compared with etcdctl and etcdutl         3 min
-      conformance [--run REGEX] [--short] [--fresh] [--jobs N] [--ctl ours] [--server etcd] [--proxy]
-                        etcd's black-box tests; etcd's own results are cached               20 min, 10 min
-      conformance kubernetes [--server ours|etcd] [--run REGEX]
-                        the storage tests of the Kubernetes API server                      5 min, 2 min
-      local [NAME]      the operator without Kubernetes, and its demo                       40 s
-      docs              the commands, links and names in the documentation                  2 min
-      commands [--short | ROW ...]
-                        the rows of e2e/commands/plan.md, by name or by section             20 min; short 1 min
-      examples [NAME]   the files in examples/, by name or by group                         1 min
       discovery [--runs N] [--seed S]
                         100 bootstraps with a killed process, and simulated ones            5 min
-      charts [NAME]     Helm charts and manifests: lint, schemas, every set of values       3 min, 15 s
-      charts --rewrite  regenerate manifests/operator.yaml and the cluster chart's schema
-      charts --live [KUBECONFIG]
-                        install, upgrade and remove the charts on a temporary Kubernetes
-                        cluster, or on an existing one without Fairlead                     6 min
-      released [NAME]   compatibility with the data and interfaces of earlier releases      30 s
-      upgrade [--short] [NAME]
-                        a rolling upgrade from each release, under load                     22 min, 2 min
+      failpoints [NAME ...]
+                        a panic and a delay at each failpoint (separate build)              10 min
       memory [--short] [NAME]
                         members in control groups of 256 and 512 MiB; needs root            10 min; short 1 min
-      matrix            the operator's complete crash matrix, and each of its safety
-                        rules broken on purpose (separate build)                            80 min after a build
-      --sanitize asan   unit tests and simulator seeds under ASan and UBSan                 60 min, 20 min
-      --sanitize tsan   multithreaded tests and three real members under TSan               60 min, 10 min
-  nightly [PART ...]    run all suites, including those too slow for every change           13 h
+
+Simulating, fuzzing and sanitizing:
   sim [--seeds N] [--first-seed S] [--seconds S] [--jobs J]
                         run N random simulator seeds (default 200)                          1 min
       --seed S [--trace]
@@ -75,28 +71,43 @@ verb_help() {
       planted           check that the simulator finds each planted bug (separate build)    5 min
   fuzz [NAME ...] [--seconds S]
                         run each fuzz target for S seconds (default 60)                     6 min after a build
-  demo                  start Kubernetes, the operator and a cluster, and inject failures   15 min, 95 s
-      --local [down]    without Kubernetes, root or Go: pods run as processes               8 min, 10 s
-      --context NAME    on the existing Kubernetes cluster of a kubectl context
-      down              stop and remove the demo                                            5 s
-  bench [--only PART] [--quick]
-                        compare Fairlead with etcd 3.7.5 and write a report with plots      25 min
-      --baseline COMMIT also compare with that commit; the limit is a 3% regression         35 min, 25 min
-      --release COMMIT  also measure that commit, in turn, for the main targets             35 min, 30 min
-      --merge           update only the measured parts of the published report
-      kubernetes        replay Kubernetes' requests; find the most nodes sustained          20 min
-      apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      6 min
-      start [--rounds N] [--starts N]
-                        time from startup to the first write; 1,000 starts and stops        2 min
-      backup            backup and restore of 1 GiB, compared with a plain copy             2 min
-      archive           a continuous backup's cost, lost writes and replay speed           3 min
-      console           the web console's size, load times and effect on puts               6 min
-      replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
-      v2 [--rounds N] [--seconds S] [--keys N]
-                        CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
-      zookeeper         compare with Debian's ZooKeeper and update the guide's figures      3 min
+  test
+      sim [--seconds S] simulator seeds (default 150 s)
+      --sanitize asan   unit tests and simulator seeds under ASan and UBSan                 60 min, 20 min
+      --sanitize tsan   multithreaded tests and three real members under TSan               60 min, 10 min
+
+Testing compatibility with etcd and with earlier releases:
+  test
+      interop [FOLDER | FILE] [NAME]
+                        third-party clients, and comparisons with etcd                      10 min
+      ctl               each fairleadctl command, compared with etcdctl and etcdutl         3 min
+      conformance [--run REGEX] [--short] [--fresh] [--jobs N] [--ctl ours] [--server etcd] [--proxy]
+                        etcd's black-box tests; etcd's own results are cached               20 min, 10 min
+      conformance kubernetes [--server ours|etcd] [--run REGEX]
+                        the storage tests of the Kubernetes API server                      5 min, 2 min
+      clients [LANGUAGE] [--reference]
+                        client libraries of six languages, optionally also on etcd          15 min, 3 min
+      v2 [--sequences N] [--seed S | fresh] [--only PART[:N]] [--server etcd]
+                        generated v2 requests, compared with etcd 3.5 and 3.4
+                        (20,000 sequences take 5 min)                                       2 min, 30 s
+      v2-clients [python-etcd | etcd-3.4 | etcdctl | ctdb] [--reference] [--short] [--run REGEX]
+                        third-party tests and clients of the v2 API, on Fairlead or etcd    6 min, 2 min
+      released [NAME]   compatibility with the data and interfaces of earlier releases      30 s
+      upgrade [--short] [NAME]
+                        a rolling upgrade from each release, under load                     22 min, 2 min
+
+Testing the operator:
+  test
+      local [NAME]      the operator without Kubernetes, and its demo                       40 s
+      charts [NAME]     Helm charts and manifests: lint, schemas, every set of values       3 min, 15 s
+      charts --rewrite  regenerate manifests/operator.yaml and the cluster chart's schema
+      charts --live [KUBECONFIG]
+                        install, upgrade and remove the charts on a temporary Kubernetes
+                        cluster, or on an existing one without Fairlead                     6 min
+      matrix            the operator's complete crash matrix, and each of its safety
+                        rules broken on purpose (separate build)                            80 min after a build
   e2e smoke             run the demo's steps as a test, then remove everything              15 min, 90 s
-      smoke --prebuilt  the same with Kubernetes, CoreDNS and Helm from conda-forge
+      smoke --prebuilt  the same with Kubernetes, CoreDNS, Helm and etcdctl from conda-forge
       alerts            etcd's alert rules and dashboard on live clusters                   5 min
       operator [--oldest] [--short | NAME ...]
                         clusters scale and lose pods, disks and nodes under load            80 min; short 2 min
@@ -106,6 +117,43 @@ verb_help() {
                         start or stop only the Kubernetes cluster                           7 min, 20 s
       kube node NAME off | cut | on
                         power off, disconnect or restore a node                             3 s
+
+Testing the documentation, other platforms and this script:
+  test
+      docs              the commands, links and names in the documentation, including
+                        the test on three hosts with systemd; needs root                    10 min
+      commands [--short | ROW ...]
+                        the rows of e2e/commands/plan.md, by name or by section             20 min; short 1 min
+      examples [NAME]   the files in examples/, by name or by group                         1 min
+      fresh [demo | test | cmake] [archive | clone] [debian13] [conda]
+                        the README's quickstart, or cmake --install, at HEAD on a minimal
+                        Debian; with conda as a user without root                           20 min each
+      cross [NAME]      the other architecture under qemu: unit tests, simulator hashes,
+                        a mixed cluster and moved data directories                          70 min
+      dev [NAME]        this script and the test harness                                    20 s
+
+Benchmarks:
+  bench [--only PART] [--quick]
+                        compare Fairlead with etcd 3.7.5 and write a report with plots      25 min
+      --baseline COMMIT also compare with that commit; the limit is a 3% regression         35 min, 25 min
+      --release COMMIT  also measure that commit, in turn, for the main targets             35 min, 30 min
+      --merge           replace only the measured parts of an earlier report
+      publish [--only PART] [--quick] [--render]
+                        measure a clean commit, and write docs/performance/report.md
+                        and the figures of the README
+      kubernetes        replay Kubernetes' requests; find the most nodes sustained          20 min
+      apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      6 min
+      start [--rounds N] [--starts N]
+                        time from startup to the first write; 1,000 starts and stops        2 min
+      backup            backup and restore of 1 GiB, compared with a plain copy             2 min
+      archive           a continuous backup's cost, lost writes and replay speed            3 min
+      console           the web console's size, load times and effect on puts               6 min
+      replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
+      v2 [--rounds N] [--seconds S] [--keys N]
+                        CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
+      zookeeper         compare with Debian's ZooKeeper, and update zookeeper.md            12 min
+
+Releasing:
   image                 build the server and operator images without Docker                 2 min, 10 s
       --dockerfile      build the Dockerfile with buildah and compare the images            15 min
   package               build archives, Debian packages, images, charts and an SBOM for
@@ -117,15 +165,14 @@ verb_help() {
       test [--arch ARCH]
                         install them on Debian 12 and 13, and on Kubernetes                 8 min after a build
   screenshots [DIR]     the README's picture of the console, or every page into DIR         2 min
-  tidy                  check layers, purity, file sizes and formatting; lint new files     20 min, 1 min
-  fmt                   format the C++ sources with clang-format                            5 s
 
 In the Python suites, NAME selects the tests whose name contains it. Options go to pytest: -n 4 runs four tests in
 parallel, and --collect-only lists them. See e2e/README.md.
 
 Third-party programs are cached in ${FAIRLEAD_CACHE:-~/.cache/fairlead}; Go and ccache use their default caches.
 FAIRLEAD_TOOLCHAIN=apt|conda|system selects where the compiler and libraries come from (docs/platforms.md).
-With micromamba or conda in PATH, the demo installs Kubernetes; FAIRLEAD_PREBUILT=0 compiles it instead.
+With micromamba or conda in PATH, the demo installs Kubernetes and etcdctl; FAIRLEAD_PREBUILT=0 compiles them instead.
+If another process holds a lock of apt, ./dev waits for up to ${FAIRLEAD_APT_WAIT:-900} seconds.
 A running demo keeps its state in ${FAIRLEAD_STATE:-/var/lib/fairlead-demo}.
 Each run writes its logs to a new directory in build/log.
 TEXT
