@@ -77,7 +77,7 @@ FIGURES = [*MIX, *CASES, *CASES_CPU, *SMALL_REQUESTS, KILLED, LOST, *WEAK_SPOTS]
 CHARTS = {  # The file name, the caption, and the title of each panel.
     "cpu.svg": (
         "CPU time per write, summed over three members. Lower is better.",
-        {"Kubernetes mix, everyday rate": MIX_CPU_EVERYDAY, "Kubernetes mix, saturation": MIX_CPU_SATURATED, "Puts, saturation": PUT_CPU},
+        {"Kubernetes, everyday": MIX_CPU_EVERYDAY, "Kubernetes, saturation": MIX_CPU_SATURATED, "Small puts, saturation": PUT_CPU},
     ),
     "apiserver.svg": (
         "Time per operation in Kubernetes' storage benchmarks. Lower is better.",
