@@ -16,11 +16,8 @@ if [ ! -d "$debian" ]; then
   rm -rf --one-file-system "$debian.new"
   debootstrap --variant=minbase --include=ca-certificates bookworm "$debian.new"
   # The linters of LLVM 22 are in the security suite.
-  cat >"$debian.new/etc/apt/sources.list" <<'TEXT'
-deb http://deb.debian.org/debian bookworm main
-deb http://deb.debian.org/debian bookworm-updates main
-deb http://deb.debian.org/debian-security bookworm-security main
-TEXT
+  read -r _ mirror _ <"$debian.new/etc/apt/sources.list"
+  printf 'deb %s %s main\n' "$mirror" bookworm-updates "$mirror-security" bookworm-security >>"$debian.new/etc/apt/sources.list"
   # The checkout belongs to the runner's user, and git rejects a repository of another user.
   mkdir "$debian.new/src"
   printf '[safe]\n\tdirectory = *\n' >"$debian.new/root/.gitconfig"

@@ -1,5 +1,6 @@
-# Publishes a release when a tag such as v0.3.0 is pushed: the images to ghcr.io/OWNER, the charts to ghcr.io/OWNER/charts, and the
-# files of ./dev package as a GitHub release. After the first release, check in the settings of the four packages that they are public.
+# Publishes a release when a tag such as v0.3.0 is pushed: the images to REGISTRY/OWNER, the charts to REGISTRY/OWNER/charts, and the
+# files of ./dev package as a GitHub release. OWNER is the repository's owner. Set the repository variable REGISTRY to the host name of
+# GitHub's container registry. After the first release, check in the settings of the four packages that they are public.
 # ./dev tidy checks this workflow with actionlint, but it has not run on GitHub yet.
 name: Release
 
@@ -17,6 +18,9 @@ defaults:
   run:
     shell: bash
 
+env:
+  REGISTRY: ${{ vars.REGISTRY }}
+
 jobs:
   version:
     runs-on: ubuntu-24.04
@@ -27,6 +31,10 @@ jobs:
           persist-credentials: false
 
       - run: .ci/release_notes.sh "$GITHUB_REF_NAME"
+
+      - name: Check that the registry is configured
+        run: |
+          : "${REGISTRY:?set the repository variable REGISTRY to the host name of the GitHub container registry}"
 
   gate:
     needs: version
@@ -92,8 +100,8 @@ jobs:
 
       - name: Push the images and charts
         run: |
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-          ./dev package push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+          docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          ./dev package push "$REGISTRY/${GITHUB_REPOSITORY_OWNER,,}"
         env:
           TOKEN: ${{ github.token }}
 
