@@ -113,7 +113,8 @@ def _take_over(commit: str, manifests: pathlib.Path) -> None:
         install(manifests, {f"localhost/fairlead-operator:{tag}": f"localhost/fairlead-operator:{commit}" for tag in ("dev", "0.1.0")})
         with bucket() as s3, under_load("release", image=image) as (cluster, traffic):
             here = cluster.namespace
-            assert "operatorLease" not in cluster.body()["status"], "this is not the operator of the release"
+            has_lease = "operatorLease" in (manifests / "crds/fairleadclusters.yaml").read_text()
+            assert ("operatorLease" in cluster.body()["status"]) == has_lease, "this is not the operator of the release"
             if has_backups:
                 create_task(cluster, SCHEDULE, schedule="@every 20s", immediate=True, store=s3.store(here))
                 old = wait_for("a backup", lambda: [name_of(one) for one in here.all("flb") if is_true(one, "Complete")])
