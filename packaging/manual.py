@@ -25,7 +25,7 @@ CONTENTS = [
     "packaging/*.json",
     "packaging/*.default",
 ]
-CODE_OR_LINK = re.compile(r"^```.*?^```$|\[(?P<text>[^\]]*)\]\((?![a-z]+:)(?P<path>[^)\s#]+)[^)\s]*\)", re.DOTALL | re.MULTILINE)
+CODE_OR_LINK = re.compile(r"^ *```.*?^ *```$|\[(?P<text>[^\]]*)\]\((?![a-z]+:)(?P<path>[^)\s#]+)[^)\s]*\)", re.DOTALL | re.MULTILINE)
 
 
 def target_of(page: Path, link: re.Match[str]) -> Path:

@@ -17,8 +17,8 @@ LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 FLAG = re.compile(r"`(?:[^`]* )?--([a-z][a-z0-9-]+)[^`]*`")
 METRIC = re.compile(r"\b((?:fairlead|etcd)_[a-z0-9_]+[a-z0-9])\b(?!\*)")
 # The docs also mention these flags of other projects' programs.
-OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
-# This page also lists the etcd metrics that Fairlead lacks. e2e/interop/metrics_test.py compares it with etcd.
+OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "no-block", "rm"}
+# This page also lists the etcd metrics that Fairlead lacks. e2e/interop/observability/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
 NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
 # Every shell block of these pages must be tested.
@@ -32,7 +32,7 @@ COMMIT = re.compile(r"(?<![\w-])(?!ed25519)(?=[a-f]*\d)(?=\d*[a-f])(?:[0-9a-f]{7
 
 
 def without_code(text: str) -> str:
-    return re.sub(r"^```.*?^```$", "", text, flags=re.S | re.M)
+    return re.sub(r"^ *```.*?^ *```$", "", text, flags=re.S | re.M)
 
 
 def anchors(text: str) -> set[str]:
@@ -136,11 +136,12 @@ def test_the_index_lists_every_page():
 def test_a_test_names_every_step(user_pages):
     """Steps of the Kubernetes pages run in e2e/operator, and the others here."""
     files = [*ROOT.glob("e2e/docs/*.py"), *ROOT.glob("e2e/operator/*.py"), *ROOT.glob("e2e/local/*.py")]
-    tests, errors = [file.read_text() for file in files], []
+    tests, errors = {file: file.read_text() for file in files}, []
     for path in user_pages:
         page = Page(path)
         names = f'"{path.relative_to(ROOT)}"', *([f'"{path.name}"'] if path.parent.name == "kubernetes" else [])
-        code = "".join(test for test in tests if any(name in test for name in names))
+        imports = [f"from {file.stem} import" for file, text in tests.items() if names[0] in text]
+        code = "".join(text for text in tests.values() if any(name in text for name in (*names, *imports)))
         errors += [f"{names[0]}: no test runs the step {step}" for step in page.steps if f'"{step}"' not in code]
         errors += [f"{names[0]}: there is no {file}" for file in page.tested_by if not (ROOT / file).exists()]
         if str(path.relative_to(ROOT)) in FULLY_TESTED:

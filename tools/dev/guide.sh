@@ -1,12 +1,14 @@
-# ./dev test docs: the shell blocks, links and figures of the manual and the guide.
+# ./dev test docs: the examples, links and figures of the manual.
 
-# shellcheck source=static.sh
-. "$root/tools/dev/static.sh"
+# shellcheck source=debian.sh
+. "$root/tools/dev/debian.sh"
 
 # The guide needs kubectl. Debian's is old but quick to install; the nightly run builds the current one.
 docs_setup() {
-  go_programs etcd
-  setup_curl "$host_arch" # install.md runs ./dev package without a network.
+  go_programs etcd versitygw
+  systemd_image
+  quietly "the package for the test hosts" "$log_dir/docs-package.log" "$root/dev" package --arch "$host_arch" ||
+    fail "./dev package failed" "the reason is above"
   if [ -n "${FAIRLEAD_NIGHTLY:-}" ]; then
     go_programs kubernetes
     guide_kubectl_dir=$(module_dir kubernetes)
@@ -16,8 +18,9 @@ docs_setup() {
   fi
 }
 docs_jobs() {
-  pytest_job docs-manual -n 3 e2e/docs/manual_test.py -k 'not docs/guide/'
-  pytest_job docs-guide "PATH=$guide_kubectl_dir:$PATH" e2e/docs/manual_test.py -k docs/guide/
-  pytest_job docs-pages e2e/docs --ignore=e2e/docs/manual_test.py bench/
+  local variables=("PATH=$guide_kubectl_dir:$PATH" "ETCD_BIN=$(etcd_bin_dir)" "VERSITYGW_BIN=$(module_dir versitygw)")
+  pytest_job docs "${variables[@]}" -n 3 e2e/docs "$@"
+  [ $# = 0 ] || return 0
+  pytest_job docs-bench bench/
   job docs-load "$root/e2e/docs/load_test.sh"
 }

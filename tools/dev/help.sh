@@ -120,7 +120,7 @@ Testing the operator:
 
 Testing the documentation, other platforms and this script:
   test
-      docs              the commands, links and names in the documentation, including
+      docs [NAME]       the commands, links and names in the documentation, including
                         the test on three hosts with systemd; needs root                    10 min
       commands [--short | ROW ...]
                         the rows of e2e/commands/plan.md, by name or by section             20 min; short 1 min

@@ -30,8 +30,8 @@ declare -gA requirement_groups=(
   [interop]="@e2e dnsmasq-base etcd-client faketime fish zsh zstd python3-grpcio python3-hpack python3-protobuf"
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
-  # The documented commands run ./dev image and ./dev package in a network namespace, where nothing can be installed.
-  [docs]="+root +clone @e2e @podman @package debootstrap openssh-client systemd-container"
+  # The documented commands run ./dev build and ./dev image in a network namespace, where nothing can be installed.
+  [docs]="+root +clone @e2e @podman @package debootstrap dnsmasq-base openssh-client systemd-container"
 )
 
 # requirements_of VERB [ARGUMENT...]. An unknown command has none, so its error appears before anything is installed.

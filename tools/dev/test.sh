@@ -159,7 +159,7 @@ test_cross() {
 test_docs() {
   say "Documents"
   docs_setup
-  docs_jobs
+  docs_jobs "$@"
   run_jobs "$jobs_side_by_side"
 }
 
@@ -302,7 +302,7 @@ verb_test() {
       ;;
     docs)
       build_programs "${user_programs[@]}" fairlead-bench
-      test_docs
+      test_docs "${@:2}"
       ;;
     commands | cross | examples | discovery | fresh)
       "test_$1" "${@:2}"
