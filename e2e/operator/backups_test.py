@@ -26,12 +26,18 @@ REPAIR = {"totalLoss": "RestoreLatestVerified"}
 
 
 def test_worstday_commands_of_the_manual_work():
-    """Runs every command of the manual's backup page under load. The namespace is deleted halfway."""
+    """Runs the commands of docs/kubernetes/backup.md under load. The namespace is deleted halfway."""
     with bucket() as s3, tempfile.TemporaryDirectory() as home:
-        # The history is read without certificates.
-        page = Page("backup.md", home, {"https://s3.example.com": s3.url, "mode: Auto": "mode: Auto, allowHTTP: true"}, s3.credentials)
+        replacements = {
+            "https://s3.example.com": s3.url,
+            "bucket: my-backups": "bucket: backups",
+            "mode: Auto": "mode: Auto, allowHTTP: true",  # The history is read without certificates.
+            "reclaim: Retain": "reclaim: Delete",  # Only the bucket may survive the namespace.
+            "17 * * * *": f"{(time.gmtime().tm_min - 1) % 60} * * * *",  # A later scheduled backup would be restored instead.
+        }
+        page = Page("backup.md", home, replacements, s3.credentials)
         with namespace("worstday") as here:
-            page.run(here, "key", "secrets", "cluster")
+            page.run(here, "key", "secrets", "cluster", "check")
             cluster = KubeCluster.existing(here, "demo")
             cluster.healthy(3)
             with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "worstday")) as traffic:
@@ -54,7 +60,21 @@ def test_worstday_commands_of_the_manual_work():
             here("create", "namespace", here.name)
             page.run(here, "secrets", "new-cluster")
             check_restored(cluster, writes)
-        assert page.done == set(page.steps) - {"continuous", "prefix"}, "a step of the page was not run"
+            page.run(here, "resume", "check", "continuous")
+            _restore_to_a_time(page, cluster)
+        assert page.done == set(page.steps) - {"prefix"}, "a step of the page was not run"
+
+
+def _restore_to_a_time(page: Page, cluster: KubeCluster) -> None:
+    cluster.put("before-mistake")
+    moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 2))
+    time.sleep(4)
+    cluster.put("mistake")
+    cluster.wait_until("the archive to cover the time", lambda: cluster.body()["status"]["archive"]["lastRecoverableTime"] > moment)
+    page.replacements["2026-01-02T15:04:05Z"] = moment
+    page.run(cluster.namespace, "restore-time")
+    cluster.healthy(3)
+    assert cluster.has("before-mistake") and not cluster.has("mistake")
 
 
 def _last_restore(cluster: KubeCluster) -> object:

@@ -93,7 +93,7 @@ def test_protection_of_retained_volumes():
         kubectl("create", "namespace", here.name)
         here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": cluster.name}, "spec": spec})
         assert "PersistentVolume pvc-" in cluster.reports("Stalled", "EarlierDataUnusable")
-        (script,) = re.findall(r"```sh\nnamespace=.*?\n(.*?)```", (ROOT / "docs/kubernetes/runbooks.md").read_text(), re.DOTALL)
+        (script,) = re.findall(r"```sh\n *namespace=.*?\n(.*?)```", (ROOT / "docs/kubernetes/runbooks.md").read_text(), re.DOTALL)
         subprocess.run(
             ["bash", "-euo", "pipefail", "-c", script],
             env=os.environ | {"namespace": here.name, "cluster": cluster.name},

@@ -1,4 +1,4 @@
-"""Standby clusters and continuous backup, with the commands of the manual."""
+"""Standby clusters and continuous backup, with the commands of docs/kubernetes/standby.md and docs/kubernetes/backup.md."""
 
 import contextlib
 import json
@@ -26,7 +26,8 @@ def role(cluster):
 
 def test_standby_switches_between_two_namespaces_and_back(work):
     with bucket() as s3, namespace("east") as first, namespace("west") as second:
-        page = Page("standby.md", work, {"east": first.name, "west": second.name})
+        # Retained volumes would outlive the scenario.
+        page = Page("standby.md", work, {"east": first.name, "west": second.name, "reclaim: Retain": "reclaim: Delete"})
         east, west = KubeCluster.existing(first, "demo"), KubeCluster.existing(second, "demo")
         written = {}
 
@@ -37,7 +38,7 @@ def test_standby_switches_between_two_namespaces_and_back(work):
             found = json.loads(ctl(cluster, "get", "", "--prefix", "--consistency=s", "-w=json"))["kvs"]
             return {one["key"]: one["mod_revision"] for one in found} == written
 
-        page.run(first, "clusters")
+        page.run(first, "passwords", "clusters", "certificates", "check")
         write(east, "first")
         assert "Standby, timeline" in plugin(second, "status")
         run_task(west, BACKUP, "Saved", store=s3.store(second))
