@@ -65,7 +65,7 @@ SMALL_REQUESTS = [
 ]
 KILLED = Figure("failover", "failover", "gap_ms", "Pause when the leader's process is killed", "ms")
 LOST = Figure("failover", "failover-lost", "gap_ms", "Pause when the leader's machine is lost", "ms")
-# These loads are measured because etcd is known to do better in them.
+# These loads are measured because they are among Fairlead's weakest.
 WEAK_SPOTS = [
     Figure("handshakes", "connect-tls-p384", CPU, "CPU time per TLS handshake with P-384", "µs"),
     Figure("handshakes", "connect-tls-p384", "p50_ms", "Median latency of a TLS handshake with P-384", "ms"),
@@ -233,7 +233,7 @@ The table lists every figure of this page in which etcd did better. Where the ra
 
 {r.table(wins)}
 
-Two loads on one member are included because etcd is known to do better in them. In the first, a client opens TLS connections with the \
+Two loads on one member were chosen because they are among Fairlead's weakest. In the first, a client opens TLS connections with the \
 P-384 key exchange, which matters if your clients are restricted to that curve and reconnect often. In the second, puts arrive over \
 {r.setting("connections", "crowd")} connections.
 
