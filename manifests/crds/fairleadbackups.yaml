@@ -85,7 +85,7 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a trial restore into a temporary directory, and reports the key count and hash.
+                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
@@ -94,9 +94,9 @@ spec:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux wait."}
               conditions:
-                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after the trial restore that spec.verify can request.
+                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after a restore drill.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map

@@ -60,11 +60,11 @@ spec:
               suspend: {type: boolean, default: false, description: "If true, no backups are started and none expire. A change takes effect immediately."}
               immediate: {type: boolean, default: false, description: "If true, the first backup is taken as soon as the cluster is running. A change has no effect after the first backup."}
               concurrencyPolicy:
-                description: What to do if the previous backup is still running. Forbid waits for it. Allow runs up to three concurrently. Replace cancels it, unless its snapshot is already saved. A change takes effect immediately.
+                description: What to do if the previous backup is still running. Forbid waits for it. Allow runs up to three backups at once. Replace cancels the previous backup, unless its snapshot is already saved. A change takes effect immediately.
                 type: string
                 enum: [Forbid, Allow, Replace]
                 default: Forbid
-              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup is skipped if it cannot start within this many seconds of its scheduled time. If unset, one backup runs for all missed ones. A change takes effect immediately."}
+              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup is skipped if it cannot start within this many seconds of its scheduled time. If unset, a single late backup is taken, however many scheduled times were missed. A change takes effect immediately."}
               store:
                 description: Destination of the backups. Defaults to the cluster's spec.backup.store, and has the same fields. A change takes effect with the next backup.
                 type: object
@@ -97,11 +97,11 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
+                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              verifyEvery: {type: integer, format: int32, minimum: 1, description: "With verify set to Restore, a value of N test-restores the first backup, every Nth after it, and each backup after a failed test. Defaults to 1. A change takes effect with the next backup."}
+              verifyEvery: {type: integer, format: int32, minimum: 1, description: "How often a restore drill runs if verify is Restore. With the value N, a drill tests the first backup and every Nth after it. After a failed drill, every backup is tested until a drill succeeds. Defaults to 1. A change takes effect with the next backup."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
                 description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If unset, all are kept. A change takes effect immediately.

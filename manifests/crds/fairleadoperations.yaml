@@ -93,24 +93,24 @@ spec:
                 type: object
                 required: [timeline]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The cluster's status.replication.timeline. The operation does nothing on a later one, so it can stay in Git."}
-                  timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: Time after which the switchover is rolled back.}
-                  sourceIsolated: {type: boolean, description: "Confirms that clients cannot reach an etcd source, instead of waiting for it to stop."}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once the cluster has a later timeline, the operation does nothing, so it can stay in Git."}
+                  timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: "Number of seconds after which an unfinished switchover is rolled back."}
+                  sourceIsolated: {type: boolean, description: "If the source is etcd, the switchover normally waits until etcd has stopped. Set this to true to confirm instead that no client can reach etcd."}
               abortSwitchover:
                 description: Cancels an unfinished switchover to this standby, so that its source accepts writes again.
                 type: object
                 required: [timeline]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once the cluster has a later timeline, the operation does nothing."}
               promote:
                 description: Makes this standby the primary after its source was lost. Fails while the source responds.
                 type: object
                 required: [timeline, acceptDataLoss]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once the cluster has a later timeline, the operation does nothing."}
                   acceptDataLoss: {type: boolean, enum: [true], description: Confirms that writes that the standby has not received will be lost.}
               ttlSecondsAfterFinished:
-                description: Number of seconds after which a finished operation is deleted. One with a timeline stays until that timeline has ended.
+                description: Number of seconds after which a finished operation is deleted. An operation that names a timeline is kept for as long as the cluster is on that timeline.
                 type: integer
                 format: int32
                 minimum: 0
@@ -119,7 +119,7 @@ spec:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux wait."}
               conditions:
                 description: The conditions Complete and Failed, as in a Job.
                 type: array
