@@ -1,5 +1,5 @@
 // The requests that kube-apiserver sends for a given number of nodes, and the limits that a store has to meet.
-// docs/performance/kubernetes.md lists the sources and assumptions. Rates are per second.
+// bench/kubernetes/README.md lists the sources and assumptions. Rates are per second.
 #pragma once
 
 #include <cstddef>
