@@ -25,10 +25,13 @@ void add_server(telemetry::Page& page, const node::Node& node) {
   page.counter("fairlead_failovers_started_total",
                "Times that a failed connection to the leader made this member seek an early election.",
                static_cast<double>(failovers.started));
-  page.counter("fairlead_failover_elections_total", "Early elections that this member took part in.",
+  page.counter("fairlead_failover_elections_total",
+               "Early elections (started by a failed connection to the leader, before the election timeout) that this "
+               "member took part in.",
                static_cast<double>(failovers.elections));
   page.counter("fairlead_failovers_limited_total",
-               "Failed connections to the leader that were ignored because of the rate limit on early elections.",
+               "Failed connections to the leader that started no early election because of the rate limit (three in a "
+               "row, then one per two election timeouts).",
                static_cast<double>(failovers.limited));
   page.counter("fairlead_proposals_retried_total",
                "Proposals that were submitted again after a leader change or a reconnection.",
@@ -139,7 +142,8 @@ void add_alarms(telemetry::Page& page, const node::Node& node) {
                "Batches of proposals that waited for more proposals (--fairlead-commit-interval).",
                static_cast<double>(s.group_commit.delayed));
   page.counter("fairlead_group_commit_misses_total",
-               "Delayed batches during which proposals stopped arriving. Repeated misses suspend the delay.",
+               "Batches that waited for more proposals (--fairlead-commit-interval) while proposals stopped arriving. "
+               "If this happens repeatedly, the member suspends the waiting.",
                static_cast<double>(s.group_commit.misses));
   page.counter("fairlead_hash_checks_total", "Corruption checks that this member ran as leader.",
                static_cast<double>(s.hash_checks));
@@ -168,7 +172,8 @@ void add_store(telemetry::Page& page, const node::Node& node) {
   page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of db keys compacted.",
                static_cast<double>(k.compact_keys_dropped_total));
   page.gauge("fairlead_keep_versions_keys",
-             "Keys with a limit on retained versions (keep-versions), including removed limits that await compaction.",
+             "Keys with a limit on retained versions (keep-versions). A key whose limit was removed counts until "
+             "compaction reaches its oldest retained version.",
              static_cast<double>(k.keys_limited));
   page.counter("fairlead_keep_versions_dropped_total",
                "Revisions dropped by per-key limits on retained versions (keep-versions).",
@@ -201,7 +206,8 @@ void add_store(telemetry::Page& page, const node::Node& node) {
              static_cast<double>(k.bytes_tail));
   page.gauge("fairlead_keyspace_cache_bytes", "Size of the key-value records in memory, cached or awaiting a flush.",
              static_cast<double>(k.bytes_cached));
-  page.gauge("fairlead_keyspace_revisions", "Revisions in the index, tombstones included.",
+  page.gauge("fairlead_keyspace_revisions",
+             "Key versions in the in-memory index, including those that record a deletion.",
              static_cast<double>(k.revisions));
   page.gauge("fairlead_leases", "Current number of leases.", static_cast<double>(k.leases));
 }
@@ -240,7 +246,9 @@ void add_v2(telemetry::Page& page, const node::Node& node) {
   page.counter("fairlead_v2_watchers_dropped_total",
                "v2 watchers that were closed because they fell behind the event history.", s.watchers_dropped);
   page.counter("fairlead_v2_writes_refused_total",
-               "v2 writes rejected due to size, quota, NOSPACE or a member without v2 support.", s.writes_refused);
+               "v2 writes rejected because of their size, the v2 quota, a NOSPACE alarm, or a member without v2 "
+               "support.",
+               s.writes_refused);
   page.counter("fairlead_v2_auth_refused_total", "v2 requests rejected because an authentication queue was full.",
                s.auth_refused);
 }
@@ -281,12 +289,13 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("etcd_mvcc_db_open_read_transactions",
              "Open reads that pin data files: snapshots, backups, watch history and hashes.",
              static_cast<double>(store.readers));
-  page.gauge("fairlead_log_mode", "I/O method used to write the WAL, in the 'mode' label.", 1,
+  page.gauge("fairlead_log_mode", "Always 1. The 'mode' label has the I/O method used to write the WAL.", 1,
              {{"mode", std::string(log_mode)}});
   page.counter("fairlead_log_syncs_total", "Batches synced to the WAL.", static_cast<double>(log.syncs));
   page.counter("fairlead_log_entries_total", "Entries written to the WAL.", static_cast<double>(log.entries));
   page.gauge("fairlead_log_segments", "WAL segment files in use.", static_cast<double>(log.segments));
-  page.counter("fairlead_log_torn_tails_cut_total", "Torn writes truncated from the end of the WAL at startup.",
+  page.counter("fairlead_log_torn_tails_cut_total",
+               "Incomplete writes that were removed from the end of the WAL at startup.",
                static_cast<double>(log.torn_tails_cut));
   page.gauge("fairlead_damaged_files", "Data files in use that are known to be damaged.",
              static_cast<double>(store.damage_found));
@@ -294,11 +303,12 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                "Time that sending snapshots to other members was delayed by the --fairlead-snapshot-rate limit.",
                static_cast<double>(s.snapshot_throttled_ns) / 1e9);
   page.counter("fairlead_scrub_passes_total",
-               "Completed passes of the scrubber, which verifies the checksums of the data files.",
+               "Completed background checksum scans of all data files.",
                static_cast<double>(node.scrubber().stats().passes));
   page.counter("fairlead_scrub_read_bytes_total", "Bytes read by the background checksum scan of data files.",
                static_cast<double>(node.scrubber().stats().bytes_read));
-  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left in the running checksum scan of data files, or 0.",
+  page.gauge("fairlead_scrub_remaining_bytes",
+             "Bytes left in the running checksum scan of data files, or 0 if no scan is running.",
              static_cast<double>(node.scrubber().stats().bytes_remaining));
   page.gauge("fairlead_segments", "Data segment files in use.", static_cast<double>(store.segments));
   const storage::SegmentSizes sizes = node.store().pin_manifest().sizes();
@@ -343,7 +353,8 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                static_cast<double>(s.cold_reads));
   page.gauge("fairlead_cold_reads_waiting", "Reads waiting for their values to be loaded from disk.",
              static_cast<double>(node.reads().fetches_waiting()));
-  page.counter("fairlead_apply_parks_total", "Entries whose apply had to wait for a value from disk.",
+  page.counter("fairlead_apply_parks_total",
+               "Raft entries that could not be applied until a value had been read from disk.",
                static_cast<double>(s.apply_parks));
   page.counter("fairlead_snapshots_sent_total", "Snapshots sent to other members.",
                static_cast<double>(s.snapshots_sent));
@@ -454,11 +465,12 @@ std::string Metrics::text() {
   page.gauge("fairlead_watch_backlog_full", "1 while writes are delayed because too many watch events are unsent.",
              node_.watches().hub().backlog_full());
   page.gauge("fairlead_turn_longest_seconds",
-             "The longest time that one event loop iteration spent on Raft, apply and watches since the last scrape.",
+             "The longest time that one event loop iteration spent on Raft, applying entries and serving watches "
+             "since the last scrape.",
              static_cast<double>(node_.stats().iteration_longest_ns) / 1e9);
   page.gauge("fairlead_unix_time_seconds", "This member's clock at the time of the scrape, in Unix time.",
              static_cast<double>(world_.loop->wall_ms()) / 1e3);
-  page.gauge("fairlead_build_info", "The running Fairlead version, in the 'version' label.", 1,
+  page.gauge("fairlead_build_info", "Always 1. The 'version' label has the running Fairlead version.", 1,
              {{"version", std::string(kFairleadVersion)}});
   page.gauge("fairlead_uptime_seconds", "Seconds since this process began to serve.",
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
@@ -475,7 +487,7 @@ void Metrics::add_requests(telemetry::Page& page) const {
                static_cast<double>(sources_.requests.slow_total()));
   if (watchdog_)
     page.counter("fairlead_loop_stalls_total",
-                 "Times that the event loop was blocked long enough for probes to return 503.",
+                 "Times that the event loop was blocked for 5 s or more, which makes health probes return 503.",
                  static_cast<double>(watchdog_->stalls()));
   if (!sources_.tracer) return;
   const telemetry::ExportStats& s = sources_.tracer->exporter().stats();

@@ -179,11 +179,14 @@ void add_replication_metrics(telemetry::Page& page, const node::Node& node) {
              "The revisions that this standby lacked at its last contact with the source.",
              static_cast<double>(node.roles().lag_revisions()));
   page.gauge("fairlead_replication_lag_seconds",
-             "The age of this standby's data. It keeps growing if the replicator stops.",
+             "Time since the last moment at which this standby is known to have had all writes of its source. It "
+             "keeps growing if the replicator stops.",
              static_cast<double>(node.roles().lag_ms()) / 1000);
-  page.gauge("fairlead_replication_readers", "The replicators that recently read from this member.",
+  page.gauge("fairlead_replication_readers", "Replicators that read changes from this member in the last 30 s.",
              static_cast<double>(node.changes().readers()));
-  page.gauge("fairlead_replication_journal_bytes", "The memory that tracks metadata changes for replicators.",
+  page.gauge("fairlead_replication_journal_bytes",
+             "Memory used to track changes to data other than keys, such as leases and users, while replicators read "
+             "from this member.",
              static_cast<double>(node.changes().journal_bytes()));
 }
 

@@ -23,9 +23,12 @@ void BrowseService::add_routes(net::Router& router) {
 void BrowseService::add_metrics(telemetry::Page& page) const {
   page.gauge("fairlead_browse_scans", "Running key scans for the web console and fairleadctl usage.",
              static_cast<double>(scans_.size()));
-  page.counter("fairlead_browse_scans_rejected_total", "Key scans rejected because too many were running.",
+  page.counter("fairlead_browse_scans_rejected_total",
+               "Key scans for the web console and fairleadctl usage that were rejected because 64 were already "
+               "running.",
                static_cast<double>(rejected_));
-  page.counter("fairlead_browse_scan_seconds_total", "Event loop time spent on key scans.",
+  page.counter("fairlead_browse_scan_seconds_total",
+               "Event loop time spent on key scans for the web console and fairleadctl usage.",
                static_cast<double>(scan_time_) / 1e9);
 }
 

@@ -24,13 +24,15 @@ void add_memory_metrics(Page& page, const node::Node& node, const net::Server* s
   for (const auto& [kind, bytes] : usage)
     page.gauge("fairlead_memory_usage_bytes", "Estimated memory in use, by kind.", static_cast<double>(bytes),
                {{"kind", kind}});
-  page.gauge("fairlead_allocator_cached_bytes", "Large freed blocks that are kept for reuse.",
+  page.gauge("fairlead_allocator_cached_bytes",
+             "Size of the large freed memory blocks that the process keeps for reuse.",
              static_cast<double>(io::allocator_cached_bytes));
   page.gauge("fairlead_data_memory_bytes",
              "Memory needed for the replicated data, plus the extra memory that deleting all of it would take.",
              static_cast<double>(data.total()));
   page.gauge("fairlead_data_memory_limit_bytes",
-             "Value of fairlead_data_memory_bytes at which the cluster raises NOSPACE.",
+             "Value of fairlead_data_memory_bytes at which the cluster raises NOSPACE. The voting member with the "
+             "least memory determines it.",
              static_cast<double>(node.memory().data_max()));
   const ByLabel refusals = {{"response", node.stats().responses_too_large},
                             {"new_watch", watches.refused_total},

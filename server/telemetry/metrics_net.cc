@@ -85,7 +85,8 @@ void add_saved_snapshots(Page& page, const std::map<MemberId, node::SnapshotStat
     all.count += s.seconds.count;
     all.sum += s.seconds.sum;
   }
-  page.histogram("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", all);
+  page.histogram("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save",
+                 all);
 }
 
 void add_clients(Page& page, const net::ServerStats& s) {
@@ -126,7 +127,8 @@ void add_io_threads(Page& page, const net::Server& server) {
     page.gauge("fairlead_io_queue_length", "Messages waiting between the event loop and the I/O threads.",
                number(sum.queued_tasks), {{"to", to}});
   for (const auto& [to, sum] : sums)
-    page.counter("fairlead_io_wakeups_total", "Wake-ups between the event loop and the I/O threads.",
+    page.counter("fairlead_io_wakeups_total",
+                 "Times that the event loop woke an I/O thread, or an I/O thread woke the event loop.",
                  number(sum.wakeups), {{"to", to}});
 }
 
@@ -179,7 +181,8 @@ void add_process_metrics(Page& page, const io::ProcessStats& p) {
   page.gauge("process_open_fds", "Number of open file descriptors.", number(p.files_open));
   page.gauge("process_max_fds", "Maximum number of open file descriptors.", number(p.files_max));
   page.gauge("process_resident_memory_bytes", "Resident memory size in bytes.", number(p.resident_bytes));
-  page.gauge("fairlead_memory_limit_bytes", "Memory limit of this process's cgroup, or the machine's memory.",
+  page.gauge("fairlead_memory_limit_bytes",
+             "The smaller of the machine's memory and the memory limit of this process's cgroup, if it has one.",
              number(p.memory_max_bytes));
   page.gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.", number(p.virtual_bytes));
   page.gauge("process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.",
