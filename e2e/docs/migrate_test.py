@@ -108,7 +108,7 @@ def test_while_etcd_is_running(site):
     assert dict(zip(words[::2], words[1::2], strict=True)) == data
     admin.run(USERS["allowed"])
     admin.run(USERS["denied"], code=1)
-    admin.run(USERS["password"], stdin=f"{reader.password}\n")
+    admin.run(f"ETCDCTL_USER=root:{reader.password} etcdctl user list")
     assert "[lock]" in admin.run(f"etcdctl lease timetolive {lease} --keys")
 
 
