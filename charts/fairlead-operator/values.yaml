@@ -43,7 +43,7 @@ resources:
   limits:
     memory: 256Mi
 
-nodeSelector: {}  # With an image tagged 0.1.0, kubernetes.io/arch defaults to amd64.
+nodeSelector: {}
 tolerations: []
 affinity: {}  # Replaces the default pod anti-affinity.
 priorityClassName: ""

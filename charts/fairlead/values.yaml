@@ -77,7 +77,7 @@ proxy:
     requests:
       cpu: 20m
       memory: 32Mi
-  nodeSelector: {}  # With an image tagged 0.1.0, kubernetes.io/arch defaults to amd64.
+  nodeSelector: {}
   tolerations: []
 
 # These apply only to the proxies. For members, set them in the operator chart.

@@ -22,8 +22,11 @@ Schema = dict[str, Any]
 INTRO = """\
 # Fields
 
-Every field of every kind. `kubectl explain flc.spec` has the same text. This page is made from `manifests/crds` by
-`e2e/docs/fields.py --rewrite`.
+This page describes every field of the operator's custom resources. `kubectl explain` shows the same descriptions, for example
+`kubectl explain fairleadcluster.spec.storage`. In a name such as `NAME-client`, `NAME` stands for the name of the FairleadCluster.
+In a path such as `members[].name`, the brackets stand for each item of a list.
+
+The page is generated from `manifests/crds` by `e2e/docs/fields.py --rewrite`, so do not edit it by hand.
 """
 
 
@@ -73,7 +76,7 @@ def rows(schema: Schema, path: str = "", change: str = "") -> Iterator[tuple[str
         if not text and not below:
             raise ValueError(f"{here} has no description")
         if below and not described(field):
-            text += f" Has {', '.join(names(field))}."
+            text += f" The nested fields are {', '.join(names(field))}."
         if text:
             required = name in schema.get("items", schema).get("required", [])
             yield f"`{here}`", type_of(field), default_of(field, required), re.sub(r"([|_])", r"\\\1", text), own
@@ -86,28 +89,36 @@ def table(titles: str, lines: Iterator[tuple[str, ...]]) -> str:
     return head + "".join(f"| {' | '.join(cells)} |\n".replace("|  |", "| |") for cells in lines)
 
 
-def refusals(schema: Schema) -> Iterator[str]:
-    """Yields the messages of the validation rules."""
-    yield from (rule["message"] for rule in schema.get("x-kubernetes-validations", []) if rule["rule"] != FIXED)
+def refusals(schema: Schema, path: str = "") -> Iterator[tuple[str, str]]:
+    """Yields the field path and the message of each validation rule."""
+    for rule in schema.get("x-kubernetes-validations", []):
+        if rule["rule"] != FIXED:
+            yield f"`{path}`" if path else "the whole object", rule["message"]
+    if "items" in schema:
+        yield from refusals(schema["items"], f"{path}[]")
     for name, field in schema.get("properties", {}).items():
         if name != "status":
-            yield from refusals(field)
+            yield from refusals(field, f"{path}.{name}" if path else name)
 
 
 def kind(crd: Schema) -> str:
     names, schema = crd["spec"]["names"], crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     spec, status = schema["properties"]["spec"], schema["properties"]["status"]
-    text = f"\n## {names['kind']}\n\n{schema['description']} Short name: `{names['shortNames'][0]}`.\n\n### `spec` of a {names['kind']}\n\n"
+    text = f"\n## {names['kind']}\n\n{schema['description']} In `kubectl`, the short name is `{names['shortNames'][0]}`.\n"
+    text += f"\n### `spec` of a {names['kind']}\n\n"
     found = list(rows(spec))
     if any(rule["rule"] == FIXED for rule in spec.get("x-kubernetes-validations", [])):
-        text += "It cannot be changed.\n\n" + table("field | type | default | meaning", (row[:4] for row in found))
+        text += f"The `spec` cannot be changed after the {names['kind']} is created.\n\n"
+        text += table("field | type | default | meaning", (row[:4] for row in found))
     else:
         silent = [row[0] for row in found if not row[4]]
         if silent:
             raise ValueError(f"no description states what a change of {', '.join(silent)} does")
-        text += table("field | type | default | meaning | a change", iter(found))
+        text += table("field | type | default | meaning | effect of a change", ((*row[:4], f"A change {row[4]}.") for row in found))
     if rules := list(refusals(schema)):
-        text += "\nThe API server refuses what breaks a rule:\n\n" + "".join(f"- {rule}\n" for rule in rules)
+        text += f"\nKubernetes rejects an invalid {names['kind']} with one of these messages. "
+        text += "The first column shows which field each message is about.\n\n"
+        text += table("field that is checked | message", iter(rules))
     text += f"\n### `status` of a {names['kind']}\n\n"
     return text + table("field | type | meaning", ((row[0], row[1], row[3]) for row in rows(status)))
 

@@ -85,12 +85,12 @@ spec:
                 minLength: 1
                 maxLength: 512
               autoCompaction:
-                description: Automatically discards old revisions of keys. If unset, they accumulate until a client compacts them or the storage quota is reached. A change replaces the pods one at a time.
+                description: Automatically discards old revisions of keys. If unset, old revisions accumulate until a client compacts the history or the storage quota is reached. A change replaces the pods one at a time.
                 type: object
                 required: [retention]
                 properties:
                   mode:
-                    description: Whether retention is a duration or a number of revisions.
+                    description: Whether autoCompaction.retention is a duration (Periodic) or a number of revisions (Revision).
                     type: string
                     enum: [Periodic, Revision]
                     default: Periodic
@@ -155,7 +155,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: "self.all(k, k.matches('^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !k.startsWith('fairlead.io/'))"
                       message: "an annotation has an invalid name, or one that begins with fairlead.io/"
-                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. Its API token is not mounted."}
+                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. The pods run as this account, but get no token for the Kubernetes API."}
                   env:
                     description: Additional environment variables, as in a container.
                     type: array
@@ -173,7 +173,7 @@ spec:
                         value: {type: string, maxLength: 4096}
                         valueFrom: {type: object, x-kubernetes-preserve-unknown-fields: true}
                   securityContext:
-                    description: User and group IDs of the members and Jobs. If this field is omitted, all IDs are 65532. If it is an empty object, the platform assigns the IDs. A change is rejected once the cluster is formed.
+                    description: User and group IDs of the members and Jobs. If this field is omitted, all IDs are 65532. If it is an empty object, the operator sets no IDs, so that a platform such as OpenShift can assign them. A change is rejected once the cluster is formed.
                     type: object
                     properties:
                       runAsUser: {type: integer, format: int64, minimum: 1, maximum: 2147483647}
@@ -201,7 +201,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: "self.all(k, k.matches('^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !k.startsWith('fairlead.io/'))"
                       message: "an annotation has an invalid name, or one that begins with fairlead.io/"
-                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. Its API token is not mounted."}
+                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. The pods run as this account, but get no token for the Kubernetes API."}
                   env:
                     description: Additional environment variables, as in a container.
                     type: array
@@ -232,7 +232,7 @@ spec:
                     maxProperties: 64
                     additionalProperties: {type: string, maxLength: 4096}
               tls:
-                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change needs no restart, except that adding or removing TLS replaces the pods one at a time.
+                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change restarts no pod, unless it turns TLS on or off.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.secretName) == (self.mode == 'Secret')"
@@ -243,12 +243,12 @@ spec:
                   message: "cert-manager requires a lifetime of at least 1h"
                 properties:
                   mode:
-                    description: Source of the certificates. Auto generates a CA for the cluster. Secret uses an existing Secret. CertManager uses a cert-manager issuer. Off disables TLS. A change from or to Off replaces the pods one at a time, twice.
+                    description: Source of the certificates. Auto generates a CA for the cluster. Secret uses an existing Secret. CertManager uses a cert-manager issuer. Off disables TLS. A change from or to Off replaces each pod twice, one pod at a time.
                     type: string
                     enum: ["Off", Auto, Secret, CertManager]
                     default: Auto
                   secretName:
-                    description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must allow server and client authentication, and be valid for *.NAME-peer.NAMESPACE.svc and NAME-client.NAMESPACE.svc.
+                    description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must allow server and client authentication, and be valid for *.NAME-peer.NAMESPACE.svc and NAME-client.NAMESPACE.svc, where NAME is the cluster's name.
                     type: string
                     minLength: 1
                     maxLength: 253
@@ -286,7 +286,7 @@ spec:
                     pattern: '^([1-9][0-9]{1,5}m|[1-9][0-9]{0,5}h|[1-9][0-9]{0,3}d)$'
                     default: 2160h
                   overlap:
-                    description: Time between the phases of a CA rotation, during which both the old and the new CA are trusted. Clients must reload the Secret NAME-client within this time.
+                    description: How long the operator waits between the steps of a CA rotation, which are to trust the new CA, to use certificates from the new CA, and to remove the old CA. Clients must reload the Secret NAME-client within this time after each step.
                     type: string
                     pattern: '^([1-9][0-9]{0,5}(s|m|h)|[1-9][0-9]{0,3}d)$'
                     default: 24h
@@ -324,7 +324,7 @@ spec:
                           endpoint: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: URL of the S3 endpoint. Defaults to Amazon S3.}
                           region: {type: string, maxLength: 63, description: "Region of the bucket. Defaults to us-east-1."}
                           proxy: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: URL of an HTTP proxy for requests to the endpoint.}
-                          credentialsSecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret with the entries AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the Jobs get their credentials through the service account or the variables in spec.jobs."}
+                          credentialsSecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret with the entries AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the Jobs get their credentials through the cluster's spec.jobs.serviceAccountName or spec.jobs.env."}
                           caSecret: {type: string, minLength: 1, maxLength: 253, description: Name of a Secret whose ca.crt verifies the endpoint. Defaults to the system CAs.}
                           addressingStyle: {type: string, enum: [auto, path, virtual], description: "Whether requests name the bucket in the URL's path (path) or in its host name (virtual). Defaults to auto."}
                           serverSideEncryption: {type: string, enum: [AES256, "aws:kms", "aws:kms:dsse"], description: Server-side encryption method. Defaults to the bucket's setting.}
@@ -338,7 +338,7 @@ spec:
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Directory on the volume.}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret whose entry named key holds a 32-byte encryption key (raw, hex or base64). If unset, backups are not encrypted."}
                   continuous:
-                    description: Continuously uploads all changes to the backup store, so that the cluster can be restored to any second. Set it to {} for the defaults. A change replaces the archiver pod.
+                    description: Runs a pod, the archiver, that continuously uploads all changes to an archive in the backup store. The cluster can then be restored to any second within recoveryWindow. Set it to {} for the defaults. A change replaces the archiver pod.
                     type: object
                     properties:
                       recoveryWindow:
@@ -347,7 +347,7 @@ spec:
                         pattern: '^([1-9][0-9]{0,5}(m|h)|[1-9][0-9]{0,3}d)$'
                         default: 168h
               replication:
-                description: Lets this cluster be a standby, which copies the data of another cluster (its source) and rejects writes. Once the cluster has data, only a FairleadOperation changes its role. A change replaces the replicator pod.
+                description: Lets this cluster be a standby, which copies the data of another cluster (its source) and rejects writes. A separate pod, the replicator, does the copying. Once the cluster has data, only a FairleadOperation changes its role between standby and primary. A change replaces the replicator pod.
                 type: object
                 required: [source]
                 properties:
@@ -385,7 +385,7 @@ spec:
                         type: object
                         required: [path]
                         properties:
-                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory relative to the store's prefix: NAMESPACE/NAME for a FairleadCluster."}
+                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory of the archive, relative to the store's prefix. For the archive of a FairleadCluster, use the NAMESPACE/NAME of that cluster."}
                           store:
                             description: The store that contains the archive. Defaults to the cluster's spec.backup.store, and has the same fields.
                             type: object
@@ -425,7 +425,7 @@ spec:
                 type: object
                 properties:
                   totalLoss:
-                    description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, it restores the newest valid backup from spec.backup.store, and all later writes are lost. A change takes effect immediately.
+                    description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, the operator restores the newest valid backup from spec.backup.store, and all writes after that backup are lost. A change takes effect immediately.
                     type: string
                     enum: [Wait, RestoreLatestVerified]
                     default: Wait
@@ -456,12 +456,12 @@ spec:
                   message: "joinExisting is required when mode is JoinExisting, and not allowed otherwise"
                 properties:
                   mode:
-                    description: Static uses a fixed member list, Discovery a discovery service, and DNSSRV SRV records. JoinExisting takes over a running cluster by replacing its members. Restore starts from a snapshot. A change is rejected after bootstrap has started.
+                    description: With Static, Discovery or DNSSRV, the first members find each other through a fixed list, a discovery service or DNS SRV records, respectively. JoinExisting takes over a running cluster by replacing its members. Restore starts from a snapshot. A change is rejected after bootstrap has started.
                     type: string
                     enum: [Static, Discovery, DNSSRV, JoinExisting, Restore]
                     default: Static
                   restoreIfExists:
-                    description: If true, a new cluster starts with the volumes or backups that an earlier cluster of this name has left. If there are none, it starts empty. The setting is safe to keep in Git. Setting repair.totalLoss to RestoreLatestVerified also turns it on. A change is possible at any time, and takes effect when the cluster is created again.
+                    description: If true, a new cluster starts with the volumes or backups that an earlier cluster of this name has left. If there are none, it starts empty. The setting never replaces the data of a running cluster, so it is safe to keep in Git. Setting repair.totalLoss to RestoreLatestVerified implies restoreIfExists. A change is possible at any time, and takes effect when the cluster is created again.
                     type: boolean
                   static:
                     description: Each member is started with the list of all initial members.
@@ -478,7 +478,7 @@ spec:
                       message: "token requires endpoints"
                     properties:
                       url:
-                        description: A v2 discovery URL, as returned by /new?size=N. Its size must equal replicas, and no other member may have registered there.
+                        description: A v2 discovery URL, as returned by /new?size=N. N must equal spec.replicas, and no other member may have registered at the URL.
                         type: string
                         maxLength: 512
                         pattern: '^https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~-]+)+$'
@@ -510,12 +510,12 @@ spec:
                         minLength: 1
                         maxLength: 253
                       serviceName:
-                        description: Suffix of the service's name in the records, as in _etcd-server-SUFFIX._tcp.
+                        description: The SUFFIX in the name of the SRV records, _etcd-server-SUFFIX._tcp.
                         type: string
                         minLength: 1
                         maxLength: 63
                   restore:
-                    description: The snapshot to start from, as in a FairleadRestore. Defaults to the newest valid backup in spec.backup.store of a cluster with this name and namespace.
+                    description: The snapshot to start from. The fields are explained under the spec of a FairleadRestore. Defaults to the newest valid backup in spec.backup.store of a cluster with this name and namespace.
                     type: object
                     properties:
                       source:
@@ -647,21 +647,21 @@ spec:
               voters: {type: integer, format: int32, description: Number of voting members.}
               selector: {type: string, maxLength: 512, description: "Label selector of the pods, for kubectl scale and autoscalers."}
               leader: {type: string, maxLength: 63, description: Name of the leader.}
-              quorum: {type: string, maxLength: 64, description: "Number of healthy members, number of voters, and quorum size."}
+              quorum: {type: string, maxLength: 64, description: "The healthy members, the voting members, and the members needed for a quorum, in the form 2/3 (needs 2)."}
               version: {type: string, maxLength: 64, description: Lowest etcd API version among the reachable members.}
               fairleadVersion: {type: string, maxLength: 64, description: Lowest version of Fairlead among the members.}
-              operatorLease: {type: string, maxLength: 320, description: "Namespace and name of the operator's Lease. If the Lease is not being renewed, this status is stale."}
+              operatorLease: {type: string, maxLength: 320, description: "Namespace and name of the operator's Lease. A running operator keeps renewing that Lease. If the renewals have stopped, this status may be out of date."}
               dbSize: {type: string, maxLength: 64, description: Largest database size among the members.}
               replication:
                 description: The cluster's role in replication. The lag is refreshed once a minute.
                 type: object
                 properties:
                   role: {type: string, maxLength: 16, description: "The role is Primary for a cluster that accepts writes, Standby for one that copies its source, and Demoted for a former primary that does not follow the new primary yet."}
-                  timeline: {type: string, maxLength: 16, description: "ID of the cluster's current history. It changes whenever a standby becomes the primary."}
+                  timeline: {type: string, maxLength: 16, description: "ID of the cluster's timeline, which is its current history of writes. The ID changes whenever a standby becomes the primary."}
                   lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the standby's data is behind its source."}
-                  lagRevisions: {type: integer, format: int64, description: Number of revisions that the standby lacked at the last contact.}
+                  lagRevisions: {type: integer, format: int64, description: Number of revisions that the standby lacked at its last contact with the source.}
               archive:
-                description: The continuous backup, as last reported by the archiver. It is refreshed once a minute.
+                description: The continuous backup, as last reported by the archiver pod that writes it. This status is refreshed once a minute.
                 type: object
                 properties:
                   pod: {type: string, maxLength: 63, description: Name of the archiver pod.}
@@ -670,14 +670,14 @@ spec:
                   lastRecoverableTime: {type: string, format: date-time, description: Latest time that can be restored.}
                   lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the archive is behind. Writes of that period may not be in the backup store yet."}
                   gaps: {type: integer, format: int64, description: "Number of periods between the first and the last recoverable time that cannot be restored."}
-                  lastGapTime: {type: string, format: date-time, description: End of the newest gap.}
+                  lastGapTime: {type: string, format: date-time, description: End of the newest period that cannot be restored.}
               lastRestore:
                 description: The most recent restore. It discarded the writes that were made between snapshotTime and time.
                 type: object
                 properties:
                   name: {type: string, maxLength: 63, description: Name of the FairleadRestore.}
                   location: {type: string, maxLength: 2048, description: URL of the snapshot.}
-                  snapshotTime: {type: string, format: date-time, description: Time when the snapshot was taken. Not set for a volume or a snapshot from another tool.}
+                  snapshotTime: {type: string, format: date-time, description: "Time when the snapshot was taken. It is not set if the data came from a member's volume, or from a snapshot that another tool saved."}
                   time: {type: string, format: date-time, description: Time when the restore replaced the data.}
               intent:
                 description: The operator's record of the members and of the change in progress. The operator writes each change here before making it, so that it can resume after a restart. Do not edit it.
@@ -706,14 +706,14 @@ spec:
                         memberUID: {type: string, maxLength: 64, description: UID of the FairleadMember.}
                         volumeUID: {type: string, maxLength: 64, description: UID of the PersistentVolumeClaim that the member is permanently bound to.}
                         memberID: {type: string, maxLength: 16, description: Member ID in hexadecimal.}
-                        started: {type: boolean, description: "True if the member has run. Such a member is never started as part of a new cluster again."}
+                        started: {type: boolean, description: "True if the member has run. The operator never again starts such a member with --initial-cluster-state=new."}
                         joined: {type: boolean, description: True if the member was added to a running cluster.}
                         placedBy:
-                          description: The spec.scheduling with which the pod was last scheduled. Kept until it is scheduled with the current one.
+                          description: The spec.scheduling with which the pod was last scheduled. This record is kept until the pod has been scheduled with the current spec.scheduling.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         served:
-                          description: The pod settings with which the member was last ready. Kept until it is ready with those of the current spec.
+                          description: The pod settings with which the member was last ready. This record is kept until the member is ready with the settings of the current spec.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
@@ -721,7 +721,7 @@ spec:
                         outside: {type: boolean, description: True for a member of the existing cluster that spec.bootstrap.joinExisting joins. The operator does not run it.}
                   lostTimeline: {type: string, maxLength: 16, description: "After a promotion without the source's cooperation, the timeline of that former primary. The operator demotes the former primary if it returns."}
                   formerMembers:
-                    description: Removed members. They are listed until some time after their objects are cleaned up.
+                    description: Removed members, oldest first. Each is listed at least until its pod has ended, and the list holds at most 64.
                     type: array
                     maxItems: 64
                     x-kubernetes-list-type: map
@@ -732,14 +732,14 @@ spec:
                       properties:
                         name: {type: string, minLength: 1, maxLength: 63, description: Name of the removed member.}
                         memberID: {type: string, maxLength: 16, description: ID of the removed member.}
-                        keepVolume: {type: boolean, description: True if the volume predates a restore or quorum recovery. It must be deleted manually.}
+                        keepVolume: {type: boolean, description: "True if the member's volume holds the data from before a restore or quorum recovery. The operator keeps such a volume while the cluster exists, so delete it when you do not need it."}
                         scratch: {type: boolean, description: True if the volume was created for a restore that was not carried out. It is deleted regardless of spec.storage.reclaim.}
                   operations:
                     description: Sequence number of the latest membership change.
                     type: integer
                     format: int64
                     minimum: 0
-                  foundingUID: {type: string, maxLength: 64, description: UID of the earlier FairleadCluster whose members were adopted.}
+                  foundingUID: {type: string, maxLength: 64, description: "UID of the earlier FairleadCluster of this name, whose members this cluster has adopted."}
                   previousImage: {type: string, maxLength: 512, description: "The previous image, while a rolling update is in progress."}
                   restoreIDs:
                     description: The IDs of completed FairleadRestores.
@@ -747,13 +747,13 @@ spec:
                     maxItems: 256
                     items: {type: string, maxLength: 63}
                   move:
-                    description: The latest attempt to move a member away from a shared node or zone.
+                    description: The latest attempt to move a member away from a node or zone that runs too many members.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   secrets: {type: boolean, description: True if the cluster has certificate Secrets.}
                   resizes: {type: boolean, description: True while members are replaced because their volume size differs from target.storageSize.}
                   credential: {type: string, maxLength: 64, description: The resourceVersion of the Secret from which the root password was set.}
-                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. After a restore, revisions start above it."}
+                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. A restore adds its bumpRevision to at least this revision."}
                   restore:
                     description: The FairleadRestore for which a volume is being prepared.
                     type: object
@@ -868,8 +868,8 @@ spec:
                 description: The operator's next action, or the reason why there is none.
                 type: object
                 properties:
-                  next: {type: string, maxLength: 128, description: "The action and its object, or None."}
-                  why: {type: string, maxLength: 4096, description: Reason for this action or for doing nothing.}
+                  next: {type: string, maxLength: 128, description: "The next action and the object that it changes, or None."}
+                  why: {type: string, maxLength: 4096, description: "Reason for the next action, or for doing nothing."}
               conditions:
                 description: Current conditions of the cluster.
                 type: array
