@@ -8,7 +8,7 @@ import secrets
 from collections.abc import Iterable
 from pathlib import Path
 
-from harness import run
+from harness import programs, run
 from hosts import ADDRESSES, Host, Site
 from steps import Page, Step
 
@@ -16,6 +16,7 @@ INSTALL = Page("docs/install.md")
 SECURITY = Page("docs/security.md")
 USERS = Page("docs/users.md")
 BACKUP = Page("docs/backup.md")
+STORES = Page("docs/object-stores.md")
 RECOVERY = Page("docs/recovery.md")
 MEMBERS = "infra0", "infra1", "infra2"
 
@@ -24,6 +25,25 @@ def copy_to(host: Host, file: Path) -> None:
     """Copies a release file into root's home directory."""
     with file.open("rb") as content:
         run(*host.enter, "dd", f"of={file.name}", "bs=1M", stdin=content)
+
+
+class Store:
+    """An S3 server with an empty bucket, on the machine `storage`."""
+
+    def __init__(self, site: Site) -> None:
+        self.access, self.secret = "A" + secrets.token_hex(8), secrets.token_hex(16)
+        host = site.host("storage")
+        host.add_program(programs.go_program("versitygw", "versitygw"))
+        keys = f"--setenv ROOT_ACCESS_KEY={self.access} --setenv ROOT_SECRET_KEY={self.secret}"
+        host.run(f"mkdir -p /srv/s3/my-backups; systemd-run {keys} versitygw --port {host.address}:9000 posix /srv/s3")
+        host.retry(f"curl -sS http://{host.address}:9000")
+
+    def set_up_access(self, host: Host) -> None:
+        host.run(STORES["profile-directory"])
+        keys = STORES["profile-credentials"].replace("YOUR_ACCESS_KEY_ID", self.access).replace("YOUR_SECRET_ACCESS_KEY", self.secret)
+        host.write("/root/.aws/credentials", keys)
+        host.write("/root/.aws/config", STORES["profile-config"].replace("https:", "http:"))
+        host.run(STORES["check-access"])
 
 
 class Administrator:

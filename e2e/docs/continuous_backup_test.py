@@ -2,10 +2,9 @@
 
 import re
 
-from administrator import BACKUP, INSTALL, Administrator
+from administrator import BACKUP, INSTALL, Administrator, Store
 from standby_site import STANDBY, install_west
 from steps import Page
-from three_hosts_test import Store
 
 PAGE = Page("docs/continuous-backup.md")
 REFERENCE = Page("docs/reference/continuous-backup.md")

@@ -1,37 +1,16 @@
 """Follows the manual from page to page on three machines with systemd: install, add users, back up, restore, replace, upgrade."""
 
 import re
-import secrets
 
-from administrator import MEMBERS, Administrator, copy_to
-from harness import programs, run
+from administrator import MEMBERS, Administrator, Store, copy_to
+from harness import run
 from hosts import package
 from steps import Page
 
 BACKUP = Page("docs/backup.md")
 RECOVERY = Page("docs/recovery.md")
 SECURITY = Page("docs/security.md")
-STORES = Page("docs/object-stores.md")
 UPGRADE = Page("docs/upgrade.md")
-
-
-class Store:
-    """An S3 server with an empty bucket, on the machine `storage`."""
-
-    def __init__(self, site):
-        self.access, self.secret = "A" + secrets.token_hex(8), secrets.token_hex(16)
-        host = site.host("storage")
-        host.add_program(programs.go_program("versitygw", "versitygw"))
-        keys = f"--setenv ROOT_ACCESS_KEY={self.access} --setenv ROOT_SECRET_KEY={self.secret}"
-        host.run(f"mkdir -p /srv/s3/my-backups; systemd-run {keys} versitygw --port {host.address}:9000 posix /srv/s3")
-        host.retry(f"curl -sS http://{host.address}:9000")
-
-    def set_up_access(self, host):
-        host.run(STORES["profile-directory"])
-        keys = STORES["profile-credentials"].replace("YOUR_ACCESS_KEY_ID", self.access).replace("YOUR_SECRET_ACCESS_KEY", self.secret)
-        host.write("/root/.aws/credentials", keys)
-        host.write("/root/.aws/config", STORES["profile-config"].replace("https:", "http:"))
-        host.run(STORES["check-access"])
 
 
 def next_release(work):
