@@ -85,7 +85,7 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a trial restore into a temporary directory, and reports the key count and hash.
+                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
@@ -94,9 +94,9 @@ spec:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux do not take a new object for finished."}
               conditions:
-                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after the trial restore that spec.verify can request.
+                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after a restore drill.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
@@ -126,5 +126,5 @@ spec:
                   storedSize: {type: integer, format: int64, description: Size of the stored object in bytes.}
                   sha256: {type: string, maxLength: 64, description: Checksum of the snapshot before compression.}
                   keys: {type: integer, format: int64, description: Number of keys found when the snapshot was restored.}
-                  hash: {type: integer, format: int64, description: HashKV of the restored data.}
+                  hash: {type: integer, format: int64, description: "Hash of the restored keys and values, as etcd's HashKV request computes it."}
                   skipped: {type: integer, format: int64, description: Number of newer backups that a restore skipped because they are damaged.}

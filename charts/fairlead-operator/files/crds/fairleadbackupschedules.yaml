@@ -60,11 +60,11 @@ spec:
               suspend: {type: boolean, default: false, description: "If true, no backups are started and none expire. A change takes effect immediately."}
               immediate: {type: boolean, default: false, description: "If true, the first backup is taken as soon as the cluster is running. A change has no effect after the first backup."}
               concurrencyPolicy:
-                description: What to do if the previous backup is still running. Forbid waits for it. Allow runs up to three concurrently. Replace cancels it, unless its snapshot is already saved. A change takes effect immediately.
+                description: What to do if the previous backup is still running. Forbid delays the new backup until the previous one has ended. Allow runs up to three backups at once. Replace cancels the previous backup, unless its snapshot is already saved. A change takes effect immediately.
                 type: string
                 enum: [Forbid, Allow, Replace]
                 default: Forbid
-              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup is skipped if it cannot start within this many seconds of its scheduled time. If unset, one backup runs for all missed ones. A change takes effect immediately."}
+              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup is skipped if it cannot start within this many seconds of its scheduled time. If unset, a single late backup is taken, however many scheduled times were missed. A change takes effect immediately."}
               store:
                 description: Destination of the backups. Defaults to the cluster's spec.backup.store, and has the same fields. A change takes effect with the next backup.
                 type: object
@@ -97,22 +97,22 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
+                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              verifyEvery: {type: integer, format: int32, minimum: 1, description: "With verify set to Restore, a value of N test-restores the first backup, every Nth after it, and each backup after a failed test. Defaults to 1. A change takes effect with the next backup."}
+              verifyEvery: {type: integer, format: int32, minimum: 1, description: "How often a restore drill runs if verify is Restore. With the value N, a drill tests the first backup and every Nth after it. After a failed drill, every backup is tested until a drill succeeds. Defaults to 1. A change takes effect with the next backup."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
-                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If unset, all are kept. A change takes effect immediately.
+                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If retention is unset, all backups are kept. A change takes effect immediately.
                 type: object
                 minProperties: 1
                 properties:
                   last: {type: integer, format: int32, minimum: 1, maximum: 500, description: Number of most recent backups to keep.}
-                  within: {type: string, pattern: '^([1-9][0-9]{0,4}(m|h)|[1-9][0-9]{0,3}d)$', description: "Keeps all backups taken within this duration before the newest one, such as 48h or 7d."}
-                  daily: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of days (in UTC) for which the last backup of the day is kept.}
-                  weekly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of weeks for which the last backup of the week is kept.}
-                  monthly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of months for which the last backup of the month is kept.}
+                  within: {type: string, pattern: '^([1-9][0-9]{0,4}(m|h)|[1-9][0-9]{0,3}d)$', description: "A duration such as 48h or 7d. Keeps all backups that are at most this much older than the newest backup."}
+                  daily: {type: integer, format: int32, minimum: 1, maximum: 400, description: "With the value N, keeps the newest backup of each of the last N days (in UTC) that have a backup."}
+                  weekly: {type: integer, format: int32, minimum: 1, maximum: 400, description: "With the value N, keeps the newest backup of each of the last N weeks that have a backup. Weeks start on Monday, in UTC."}
+                  monthly: {type: integer, format: int32, minimum: 1, maximum: 400, description: "With the value N, keeps the newest backup of each of the last N months (in UTC) that have a backup."}
           status:
             type: object
             default: {observedGeneration: 0}

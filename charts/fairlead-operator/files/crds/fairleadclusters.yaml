@@ -74,28 +74,28 @@ spec:
               message: "replication.source.archive requires its own store or spec.backup.store"
             properties:
               replicas:
-                description: Number of voting members. Use 1, 3, 5 or 7. 0 stops all pods and keeps the members and volumes. A change adds or removes members one at a time.
+                description: Number of voting members. Use 1, 3, 5 or 7. The value 0 stops all pods, but keeps the members and their volumes. A change adds or removes members one at a time.
                 type: integer
                 format: int32
                 enum: [0, 1, 2, 3, 4, 5, 6, 7]
                 default: 3
               image:
-                description: Server image. Defaults to the last image that was fully rolled out, or to the operator's default for a new cluster. A change replaces the pods one at a time.
+                description: Container image of the members. If unset, a new cluster gets the operator's default image, and an existing cluster keeps the last image that all members ran. A change replaces the pods one at a time.
                 type: string
                 minLength: 1
                 maxLength: 512
               autoCompaction:
-                description: Automatic compaction of the key history. If unset, history is kept until a client compacts it. A change replaces the pods one at a time.
+                description: Automatically discards old revisions of keys. If unset, old revisions accumulate until a client compacts the history or the storage quota is reached. A change replaces the pods one at a time.
                 type: object
                 required: [retention]
                 properties:
                   mode:
-                    description: Whether retention is a duration or a number of revisions.
+                    description: Whether autoCompaction.retention is a duration (Periodic) or a number of revisions (Revision).
                     type: string
                     enum: [Periodic, Revision]
                     default: Periodic
                   retention:
-                    description: How much history to keep. A duration such as 1h or 7d for Periodic, or a number of revisions for Revision.
+                    description: How much history to keep. In the mode Periodic, this is a duration such as 1h or 7d. In the mode Revision, it is a number of revisions.
                     type: string
                     pattern: '^([1-9][0-9]*(s|m|h)?|[1-9][0-9]{0,3}d)$'
                     maxLength: 16
@@ -104,7 +104,7 @@ spec:
                 type: object
                 properties:
                   nodeSelector:
-                    description: Required node labels. For Fairlead 0.1.0, kubernetes.io/arch defaults to amd64.
+                    description: Labels that a node must have to run a member.
                     type: object
                     maxProperties: 32
                     additionalProperties: {type: string, maxLength: 63}
@@ -155,7 +155,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: "self.all(k, k.matches('^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !k.startsWith('fairlead.io/'))"
                       message: "an annotation has an invalid name, or one that begins with fairlead.io/"
-                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. Its API token is not mounted."}
+                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. The pods run as this account, but get no token for the Kubernetes API."}
                   env:
                     description: Additional environment variables, as in a container.
                     type: array
@@ -173,14 +173,14 @@ spec:
                         value: {type: string, maxLength: 4096}
                         valueFrom: {type: object, x-kubernetes-preserve-unknown-fields: true}
                   securityContext:
-                    description: User and group IDs of members and Jobs. If unset, all are 65532. If empty, the platform assigns them. A change is rejected once the cluster is formed.
+                    description: User and group IDs of the members and Jobs. If this field is omitted, all IDs are 65532. If it is an empty object, the operator sets no IDs, so that a platform such as OpenShift can assign them. A change is rejected once the cluster is formed.
                     type: object
                     properties:
                       runAsUser: {type: integer, format: int64, minimum: 1, maximum: 2147483647}
                       runAsGroup: {type: integer, format: int64, minimum: 0, maximum: 2147483647}
                       fsGroup: {type: integer, format: int64, minimum: 0, maximum: 2147483647}
               jobs:
-                description: Settings of the pods for backups and restores. A change takes effect with the next Job.
+                description: Settings of the pods that back up, restore and replicate the data. A change takes effect with the next Job.
                 type: object
                 properties:
                   labels:
@@ -201,7 +201,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: "self.all(k, k.matches('^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !k.startsWith('fairlead.io/'))"
                       message: "an annotation has an invalid name, or one that begins with fairlead.io/"
-                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. Its API token is not mounted."}
+                  serviceAccountName: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: "Name of an existing ServiceAccount. The pods run as this account, but get no token for the Kubernetes API."}
                   env:
                     description: Additional environment variables, as in a container.
                     type: array
@@ -232,7 +232,7 @@ spec:
                     maxProperties: 64
                     additionalProperties: {type: string, maxLength: 4096}
               tls:
-                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change needs no restart, except that adding or removing TLS replaces the pods one at a time.
+                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change restarts no pod, unless it turns TLS on or off.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.secretName) == (self.mode == 'Secret')"
@@ -243,17 +243,17 @@ spec:
                   message: "cert-manager requires a lifetime of at least 1h"
                 properties:
                   mode:
-                    description: Source of the certificates. Auto generates a CA for the cluster. Secret uses an existing Secret. CertManager uses a cert-manager issuer. A change from or to Off replaces the pods one at a time, twice.
+                    description: Source of the certificates. Auto generates a CA for the cluster. Secret uses an existing Secret. CertManager uses a cert-manager issuer. Off disables TLS. A change from or to Off replaces each pod twice, one pod at a time.
                     type: string
                     enum: ["Off", Auto, Secret, CertManager]
                     default: Auto
                   secretName:
-                    description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must allow server and client authentication, and be valid for *.NAME-peer.NAMESPACE.svc and NAME-client.NAMESPACE.svc.
+                    description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must allow server and client authentication, and be valid for *.NAME-peer.NAMESPACE.svc and NAME-client.NAMESPACE.svc, where NAME is the cluster's name.
                     type: string
                     minLength: 1
                     maxLength: 253
                   issuerRef:
-                    description: The cert-manager issuer. It must be a CA, so that the Secret contains ca.crt.
+                    description: The cert-manager issuer. It must be a CA issuer, because the members need the CA certificate that such an issuer provides.
                     type: object
                     required: [name]
                     properties:
@@ -273,7 +273,7 @@ spec:
                         maxLength: 253
                         default: cert-manager.io
                   names:
-                    description: Additional DNS names and IP addresses for the certificate. Those of the load balancer are added automatically.
+                    description: Additional DNS names and IP addresses for the certificate. The address of the client Service's load balancer is added automatically.
                     type: array
                     maxItems: 32
                     items: {type: string, minLength: 1, maxLength: 253, pattern: '^[A-Za-z0-9*._:-]+$'}
@@ -281,12 +281,12 @@ spec:
                     description: Also accepts plain HTTP on the client port. Use it while migrating clients to HTTPS. A change replaces the pods one at a time.
                     type: boolean
                   lifetime:
-                    description: Validity period of certificates, at least 10m, or 1h with cert-manager. They are renewed after two thirds of this period. A change takes effect with the next certificate.
+                    description: How long each certificate is valid. The minimum is 10m, or 1h with cert-manager. A certificate is renewed after two thirds of this period. A change takes effect with the next certificate.
                     type: string
                     pattern: '^([1-9][0-9]{1,5}m|[1-9][0-9]{0,5}h|[1-9][0-9]{0,3}d)$'
                     default: 2160h
                   overlap:
-                    description: How long both the old and the new CA are trusted during a rotation. Clients must reload the Secret NAME-client within this time.
+                    description: How long the operator waits between the steps of a CA rotation, which are to trust the new CA, to use certificates from the new CA, and to remove the old CA. Clients must reload the Secret NAME-client within this time after each step.
                     type: string
                     pattern: '^([1-9][0-9]{0,5}(s|m|h)|[1-9][0-9]{0,3}d)$'
                     default: 24h
@@ -296,7 +296,7 @@ spec:
                 required: [rootSecretName]
                 properties:
                   rootSecretName:
-                    description: Name of a Secret with the root password in the key password, as in type kubernetes.io/basic-auth.
+                    description: Name of a Secret whose entry named password holds the password of the user root.
                     type: string
                     minLength: 1
                     maxLength: 253
@@ -305,7 +305,7 @@ spec:
                 required: [store]
                 properties:
                   store:
-                    description: Default destination of backups. When the cluster is deleted, a final backup is saved here before the volumes are deleted. A change takes effect with the next backup.
+                    description: Default destination of backups. If deleting the cluster also deletes its volumes, a final backup is saved here first. A change takes effect with the next backup.
                     type: object
                     x-kubernetes-validations:
                     - rule: "has(self.s3) != has(self.volume)"
@@ -320,15 +320,15 @@ spec:
                           message: "kmsKeyID requires serverSideEncryption aws:kms"
                         properties:
                           bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$', description: Name of the bucket. It must exist.}
-                          prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Key prefix in the bucket.}
+                          prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory in the bucket under which the backups are stored."}
                           endpoint: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: URL of the S3 endpoint. Defaults to Amazon S3.}
                           region: {type: string, maxLength: 63, description: "Region of the bucket. Defaults to us-east-1."}
                           proxy: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: URL of an HTTP proxy for requests to the endpoint.}
-                          credentialsSecret: {type: string, minLength: 1, maxLength: 253, description: "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, Jobs use their workload identity."}
+                          credentialsSecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret with the entries AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the Jobs get their credentials through the cluster's spec.jobs.serviceAccountName or spec.jobs.env."}
                           caSecret: {type: string, minLength: 1, maxLength: 253, description: Name of a Secret whose ca.crt verifies the endpoint. Defaults to the system CAs.}
-                          addressingStyle: {type: string, enum: [auto, path, virtual], description: "Whether the bucket is in the path or in the host name. Defaults to auto."}
+                          addressingStyle: {type: string, enum: [auto, path, virtual], description: "Whether requests name the bucket in the URL's path (path) or in its host name (virtual). Defaults to auto."}
                           serverSideEncryption: {type: string, enum: [AES256, "aws:kms", "aws:kms:dsse"], description: Server-side encryption method. Defaults to the bucket's setting.}
-                          kmsKeyID: {type: string, minLength: 1, maxLength: 2048, description: "ID, alias or ARN of the KMS key. It implies aws:kms."}
+                          kmsKeyID: {type: string, minLength: 1, maxLength: 2048, description: "ID, alias or ARN of the KMS key for server-side encryption. Setting it selects the method aws:kms."}
                       volume:
                         description: A PersistentVolumeClaim in the same namespace.
                         type: object
@@ -338,26 +338,26 @@ spec:
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Directory on the volume.}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret whose entry named key holds a 32-byte encryption key (raw, hex or base64). If unset, backups are not encrypted."}
                   continuous:
-                    description: Archives every change to the store, so that the cluster can be restored to any second. Set it to {} for the defaults. A change replaces the archiver pod.
+                    description: Runs a pod, the archiver, that continuously uploads all changes to an archive in the backup store. The cluster can then be restored to any second within recoveryWindow. Set it to {} for the defaults. A change replaces the archiver pod.
                     type: object
                     properties:
                       recoveryWindow:
-                        description: How far back a restore must be able to go. Older files are deleted.
+                        description: How far into the past a restore can go, such as 7d. Files of the archive that are not needed for this period are deleted.
                         type: string
                         pattern: '^([1-9][0-9]{0,5}(m|h)|[1-9][0-9]{0,3}d)$'
                         default: 168h
               replication:
-                description: Makes this cluster follow a source whenever it is not a primary. Only a FairleadOperation promotes or demotes a cluster that has data. A change replaces the replicator pod.
+                description: Lets this cluster be a standby, which copies the data of another cluster (its source) and rejects writes. A separate pod, the replicator, does the copying. Once the cluster has data, only a FairleadOperation changes its role between standby and primary. A change replaces the replicator pod.
                 type: object
                 required: [source]
                 properties:
                   initialRole:
-                    description: The role while the cluster is empty. With Standby, restoreIfExists uses only volumes. A Primary follows the source only after a switchover.
+                    description: The role in which a cluster without data starts. A Primary accepts writes, and copies from the source only after a switchover has made it a standby. For a Standby, bootstrap.restoreIfExists reuses earlier volumes but never restores a backup.
                     type: string
                     enum: [Standby, Primary]
                     default: Standby
                   source:
-                    description: The other cluster, or its archive.
+                    description: The cluster to copy from, or the continuous backup of that cluster.
                     type: object
                     x-kubernetes-validations:
                     - rule: "[has(self.clusterRef), has(self.endpoints), has(self.archive)].exists_one(given, given)"
@@ -373,7 +373,7 @@ spec:
                         required: [name]
                         properties:
                           name: {type: string, maxLength: 52, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster.}
-                          namespace: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', description: Defaults to this namespace.}
+                          namespace: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', description: "Namespace of the source. Defaults to the namespace of this cluster."}
                       endpoints:
                         description: Client URLs of a Fairlead or etcd cluster.
                         type: array
@@ -385,7 +385,7 @@ spec:
                         type: object
                         required: [path]
                         properties:
-                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory relative to the store's prefix: NAMESPACE/NAME for a FairleadCluster."}
+                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Directory of the archive, relative to the store's prefix. For the archive of a FairleadCluster, use the NAMESPACE/NAME of that cluster."}
                           store:
                             description: The store that contains the archive. Defaults to the cluster's spec.backup.store, and has the same fields.
                             type: object
@@ -417,20 +417,20 @@ spec:
                                   claimName: {type: string, minLength: 1, maxLength: 253}
                                   prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                               encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
-                      tlsSecret: {type: string, minLength: 1, maxLength: 253, description: "Secret in this namespace with ca.crt, tls.crt and tls.key for the source, such as a copy of its NAME-client."}
-                      passwordSecret: {type: string, minLength: 1, maxLength: 253, description: Secret in this namespace whose key password is that of username.}
-                      username: {type: string, maxLength: 253, pattern: '^[^$]+$', description: A user with the root role on the source. Defaults to root.}
-                      dropV2: {type: boolean, description: "Accepts an etcd source with v2 keys, which are not copied."}
+                      tlsSecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret in this namespace with the ca.crt, tls.crt and tls.key for connecting to the source, such as a copy of the source's Secret NAME-client."}
+                      passwordSecret: {type: string, minLength: 1, maxLength: 253, description: "Name of a Secret in this namespace whose entry named password holds the password for logging in to the source."}
+                      username: {type: string, maxLength: 253, pattern: '^[^$]+$', description: "The user who logs in to the source. That user needs the root role. Defaults to root."}
+                      dropV2: {type: boolean, description: "Allows an etcd source that has keys in its v2 API. Those keys are not copied."}
               repair:
                 type: object
                 properties:
                   totalLoss:
-                    description: What to do if all members lose their data. Wait requires manual intervention. RestoreLatestVerified restores the newest valid backup from spec.backup.store, and all later writes are lost. A change takes effect immediately.
+                    description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, the operator restores the newest valid backup from spec.backup.store, and all writes after that backup are lost. A change takes effect immediately.
                     type: string
                     enum: [Wait, RestoreLatestVerified]
                     default: Wait
               paused:
-                description: Pauses reconciliation, including member replacement. The operator still updates the status, renews certificates and handles deletion of the cluster. A change takes effect immediately.
+                description: If true, the operator does not change or repair the members. The operator still updates the status, renews certificates and handles deletion of the cluster. A change takes effect immediately.
                 type: boolean
                 default: false
               deletionProtection:
@@ -438,7 +438,7 @@ spec:
                 type: boolean
                 default: false
               bootstrap:
-                description: How the initial members discover each other. A change is possible until the first member has started.
+                description: How a new cluster gets its first members and its initial data. A change is possible until the first member has started.
                 type: object
                 default: {mode: Static}
                 x-kubernetes-validations:
@@ -456,12 +456,12 @@ spec:
                   message: "joinExisting is required when mode is JoinExisting, and not allowed otherwise"
                 properties:
                   mode:
-                    description: Static uses a fixed member list, Discovery a discovery service, and DNSSRV SRV records. JoinExisting takes over a running cluster by replacing its members. Restore starts from a snapshot. A change is rejected after bootstrap has started.
+                    description: With Static, Discovery or DNSSRV, the first members find each other through a fixed list, a discovery service or DNS SRV records, respectively. JoinExisting takes over a running cluster by replacing its members. Restore starts from a snapshot. A change is rejected after bootstrap has started.
                     type: string
                     enum: [Static, Discovery, DNSSRV, JoinExisting, Restore]
                     default: Static
                   restoreIfExists:
-                    description: If an earlier cluster of this name has left volumes or backups, start with its data; otherwise start empty. Safe to keep in Git. repair.totalLoss RestoreLatestVerified implies it. A change is possible at any time, and takes effect when the cluster is created again.
+                    description: If true, a new cluster starts with the volumes or backups that an earlier cluster of this name has left. If there are none, it starts empty. The setting never replaces the data of a running cluster, so it is safe to keep in Git. Setting repair.totalLoss to RestoreLatestVerified implies restoreIfExists. A change is possible at any time, and takes effect when the cluster is created again.
                     type: boolean
                   static:
                     description: Each member is started with the list of all initial members.
@@ -478,7 +478,7 @@ spec:
                       message: "token requires endpoints"
                     properties:
                       url:
-                        description: A v2 discovery URL, as returned by /new?size=N. Its size must equal replicas, and no other member may have registered there.
+                        description: A v2 discovery URL, as returned by /new?size=N. N must equal spec.replicas, and no other member may have registered at the URL.
                         type: string
                         maxLength: 512
                         pattern: '^https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~-]+)+$'
@@ -510,12 +510,12 @@ spec:
                         minLength: 1
                         maxLength: 253
                       serviceName:
-                        description: Suffix of the service's name in the records, as in _etcd-server-SUFFIX._tcp.
+                        description: The SUFFIX in the name of the SRV records, _etcd-server-SUFFIX._tcp.
                         type: string
                         minLength: 1
                         maxLength: 63
                   restore:
-                    description: The snapshot to start from, as in a FairleadRestore. Defaults to the newest valid backup in spec.backup.store of a cluster with this name and namespace.
+                    description: The snapshot to start from. The fields are explained under the spec of a FairleadRestore. Defaults to the newest valid backup in spec.backup.store of a cluster with this name and namespace.
                     type: object
                     properties:
                       source:
@@ -591,7 +591,7 @@ spec:
                 default: {size: 1Gi, reclaim: Delete, fixPermissions: false}
                 properties:
                   size:
-                    description: Size of each member's volume. The database may use a third of this size (its storage quota). A change expands the volumes. If the storage class cannot expand them, or the new size is smaller, the members are replaced one at a time.
+                    description: Size of each member's volume. The storage quota, which limits the size of all keys and values with their history, is a third of this size. A change expands the volumes. If the storage class cannot expand them, or the new size is smaller, the members are replaced one at a time.
                     type: string
                     maxLength: 32
                     pattern: '^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|Ei|k|M|G|T|P|E)?$'
@@ -605,7 +605,7 @@ spec:
                     minLength: 1
                     maxLength: 253
                   reclaim:
-                    description: What happens to the volumes when the cluster, or a member of it, is deleted. Delete deletes the data. A change takes effect immediately.
+                    description: What happens to the volumes when the cluster, or a member of it, is deleted. With Delete, the volumes and their data are deleted. With Retain, they are kept, even if the namespace is deleted. A change takes effect immediately.
                     type: string
                     enum: [Delete, Retain]
                     default: Delete
@@ -626,7 +626,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: "!('memory' in self) || string(self['memory']) == '0' || !quantity(string(self['memory'])).isLessThan(quantity('4Mi'))"
                       message: "the memory limit needs a unit such as Mi or Gi; m means thousandths of a byte"
-                    description: Resource limits, such as cpu and memory.
+                    description: Resource limits, such as cpu and memory. The memory limit determines how many keys the cluster can hold.
                     type: object
                     maxProperties: 16
                     additionalProperties: {x-kubernetes-int-or-string: true}
@@ -647,40 +647,40 @@ spec:
               voters: {type: integer, format: int32, description: Number of voting members.}
               selector: {type: string, maxLength: 512, description: "Label selector of the pods, for kubectl scale and autoscalers."}
               leader: {type: string, maxLength: 63, description: Name of the leader.}
-              quorum: {type: string, maxLength: 64, description: "Number of healthy members, number of voters, and quorum size."}
+              quorum: {type: string, maxLength: 64, description: "The healthy members, the voting members, and the members needed for a quorum, in the form 2/3 (needs 2)."}
               version: {type: string, maxLength: 64, description: Lowest etcd API version among the reachable members.}
               fairleadVersion: {type: string, maxLength: 64, description: Lowest version of Fairlead among the members.}
-              operatorLease: {type: string, maxLength: 320, description: "Namespace and name of the operator's Lease. If the Lease is not being renewed, this status is stale."}
+              operatorLease: {type: string, maxLength: 320, description: "Namespace and name of the operator's Lease. A running operator keeps renewing that Lease. If the renewals have stopped, this status may be out of date."}
               dbSize: {type: string, maxLength: 64, description: Largest database size among the members.}
               replication:
-                description: The cluster's role in replication. Lags are refreshed once a minute.
+                description: The cluster's role in replication. The lag is refreshed once a minute.
                 type: object
                 properties:
-                  role: {type: string, maxLength: 16, description: "Primary, Standby or Demoted."}
-                  timeline: {type: string, maxLength: 16, description: Identifies the current history. Every promotion starts a new timeline.}
-                  lagSeconds: {type: integer, format: int64, description: Age of the standby's data.}
-                  lagRevisions: {type: integer, format: int64, description: Number of revisions that the standby lacked at the last contact.}
+                  role: {type: string, maxLength: 16, description: "The role is Primary for a cluster that accepts writes, Standby for one that copies its source, and Demoted for a former primary that does not follow the new primary yet."}
+                  timeline: {type: string, maxLength: 16, description: "ID of the cluster's timeline, which is its current history of writes. The ID changes whenever a standby becomes the primary."}
+                  lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the standby's data is behind its source."}
+                  lagRevisions: {type: integer, format: int64, description: Number of revisions that the standby lacked at its last contact with the source.}
               archive:
-                description: The continuous backup, as last reported by the archiver. It is refreshed once a minute.
+                description: The continuous backup, as last reported by the archiver pod that writes it. This status is refreshed once a minute.
                 type: object
                 properties:
                   pod: {type: string, maxLength: 63, description: Name of the archiver pod.}
                   location: {type: string, maxLength: 2048, description: URL of the archive.}
                   firstRecoverableTime: {type: string, format: date-time, description: Earliest time that can be restored.}
                   lastRecoverableTime: {type: string, format: date-time, description: Latest time that can be restored.}
-                  lagSeconds: {type: integer, format: int64, description: Writes up to this old may be missing from the store.}
-                  gaps: {type: integer, format: int64, description: Number of periods between those times that cannot be restored.}
-                  lastGapTime: {type: string, format: date-time, description: End of the newest gap.}
+                  lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the archive is behind. Writes of that period may not be in the backup store yet."}
+                  gaps: {type: integer, format: int64, description: "Number of periods between the first and the last recoverable time that cannot be restored."}
+                  lastGapTime: {type: string, format: date-time, description: End of the newest period that cannot be restored.}
               lastRestore:
-                description: The last restore. Writes between snapshotTime and time are not in the cluster.
+                description: The most recent restore. It discarded the writes that were made between snapshotTime and time.
                 type: object
                 properties:
                   name: {type: string, maxLength: 63, description: Name of the FairleadRestore.}
                   location: {type: string, maxLength: 2048, description: URL of the snapshot.}
-                  snapshotTime: {type: string, format: date-time, description: Time when the snapshot was taken. Not set for a volume or a snapshot from another tool.}
+                  snapshotTime: {type: string, format: date-time, description: "Time when the snapshot was taken. It is not set if the data came from a member's volume, or from a snapshot that another tool saved."}
                   time: {type: string, format: date-time, description: Time when the restore replaced the data.}
               intent:
-                description: The operator's record of the members, and of each change before it is made. It is the only part of the status that the operator uses as input. Do not edit it.
+                description: The operator's record of the members and of the change in progress. The operator writes each change here before making it, so that it can resume after a restart. Do not edit it.
                 type: object
                 required: [token, members]
                 x-kubernetes-validations:
@@ -706,22 +706,22 @@ spec:
                         memberUID: {type: string, maxLength: 64, description: UID of the FairleadMember.}
                         volumeUID: {type: string, maxLength: 64, description: UID of the PersistentVolumeClaim that the member is permanently bound to.}
                         memberID: {type: string, maxLength: 16, description: Member ID in hexadecimal.}
-                        started: {type: boolean, description: True if the member has run. It is never bootstrapped again.}
+                        started: {type: boolean, description: "True if the member has run. The operator never again starts such a member with --initial-cluster-state=new."}
                         joined: {type: boolean, description: True if the member was added to a running cluster.}
                         placedBy:
-                          description: The spec.scheduling with which the pod was last scheduled. Kept until it is scheduled with the current one.
+                          description: The spec.scheduling with which the pod was last scheduled. This record is kept until the pod has been scheduled with the current spec.scheduling.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         served:
-                          description: The pod settings with which the member was last ready. Kept until it is ready with those of the current spec.
+                          description: The pod settings with which the member was last ready. This record is kept until the member is ready with the settings of the current spec.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
                         leftBehind: {type: boolean, description: True if the pod cannot be scheduled with its volume under the new spec.scheduling. It keeps the previous constraints until the operator replaces the member.}
                         outside: {type: boolean, description: True for a member of the existing cluster that spec.bootstrap.joinExisting joins. The operator does not run it.}
-                  lostTimeline: {type: string, maxLength: 16, description: Timeline of a source that must be demoted after a forced promotion.}
+                  lostTimeline: {type: string, maxLength: 16, description: "After a promotion without the source's cooperation, the timeline of that former primary. The operator demotes the former primary if it returns."}
                   formerMembers:
-                    description: Removed members. They are listed until some time after their objects are cleaned up.
+                    description: Removed members, oldest first. Each is listed at least until its pod has ended, and the list holds at most 64.
                     type: array
                     maxItems: 64
                     x-kubernetes-list-type: map
@@ -732,14 +732,14 @@ spec:
                       properties:
                         name: {type: string, minLength: 1, maxLength: 63, description: Name of the removed member.}
                         memberID: {type: string, maxLength: 16, description: ID of the removed member.}
-                        keepVolume: {type: boolean, description: True if the volume predates a restore or quorum recovery. It must be deleted manually.}
+                        keepVolume: {type: boolean, description: "True if the member's volume holds the data from before a restore or quorum recovery. The operator keeps such a volume while the cluster exists, so delete it when you do not need it."}
                         scratch: {type: boolean, description: True if the volume was created for a restore that was not carried out. It is deleted regardless of spec.storage.reclaim.}
                   operations:
                     description: Sequence number of the latest membership change.
                     type: integer
                     format: int64
                     minimum: 0
-                  foundingUID: {type: string, maxLength: 64, description: UID of the earlier FairleadCluster whose members were adopted.}
+                  foundingUID: {type: string, maxLength: 64, description: "UID of the earlier FairleadCluster of this name, whose members this cluster has adopted."}
                   previousImage: {type: string, maxLength: 512, description: "The previous image, while a rolling update is in progress."}
                   restoreIDs:
                     description: The IDs of completed FairleadRestores.
@@ -747,13 +747,13 @@ spec:
                     maxItems: 256
                     items: {type: string, maxLength: 63}
                   move:
-                    description: The latest attempt to move a member away from a shared node or zone.
+                    description: The latest attempt to move a member away from a node or zone that runs too many members.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   secrets: {type: boolean, description: True if the cluster has certificate Secrets.}
                   resizes: {type: boolean, description: True while members are replaced because their volume size differs from target.storageSize.}
                   credential: {type: string, maxLength: 64, description: The resourceVersion of the Secret from which the root password was set.}
-                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. After a restore, revisions start above it."}
+                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. A restore adds its bumpRevision to at least this revision."}
                   restore:
                     description: The FairleadRestore for which a volume is being prepared.
                     type: object
@@ -868,8 +868,8 @@ spec:
                 description: The operator's next action, or the reason why there is none.
                 type: object
                 properties:
-                  next: {type: string, maxLength: 128, description: "The action and its object, or None."}
-                  why: {type: string, maxLength: 4096, description: Reason for this action or for doing nothing.}
+                  next: {type: string, maxLength: 128, description: "The next action and the object that it changes, or None."}
+                  why: {type: string, maxLength: 4096, description: "Reason for the next action, or for doing nothing."}
               conditions:
                 description: Current conditions of the cluster.
                 type: array

@@ -70,9 +70,9 @@ spec:
                   name: {type: string, minLength: 1, maxLength: 63, description: Name of the member to replace.}
               recoverQuorum:
                 description: >-
-                  Recovers from permanent quorum loss. A new cluster starts with the data of one member, and
-                  the others join it empty. Their old volumes are kept. Fails while the members have a quorum, or could
-                  regain it.
+                  Recovers from permanent quorum loss. The cluster is rebuilt from the data of one member, and new
+                  members with empty volumes join it. The old volumes are kept. The operation fails if the cluster has
+                  a quorum, or if a majority of the members may still have its data.
                 type: object
                 required: [from, acceptDataLoss]
                 properties:
@@ -82,7 +82,7 @@ spec:
                     minLength: 1
                     maxLength: 63
                   acceptDataLoss:
-                    description: Confirms that acknowledged writes that this member does not have will be lost.
+                    description: Confirms that acknowledged writes will be lost if the member named in recoverQuorum.from does not have them.
                     type: boolean
                     enum: [true]
               rotateCertificates:
@@ -93,24 +93,24 @@ spec:
                 type: object
                 required: [timeline]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The cluster's status.replication.timeline. The operation does nothing on a later one, so it can stay in Git."}
-                  timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: Time after which the switchover is rolled back.}
-                  sourceIsolated: {type: boolean, description: "Confirms that clients cannot reach an etcd source, instead of waiting for it to stop."}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. A successful switchover changes that value, and the operation then does nothing. The operation can therefore stay in Git without running twice."}
+                  timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: "Number of seconds after which an unfinished switchover is rolled back."}
+                  sourceIsolated: {type: boolean, description: "If the source is etcd, the switchover normally waits until etcd has stopped. Set this to true to confirm instead that no client can reach etcd."}
               abortSwitchover:
                 description: Cancels an unfinished switchover to this standby, so that its source accepts writes again.
                 type: object
                 required: [timeline]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once a switchover or promotion has changed that value, the operation does nothing."}
               promote:
                 description: Makes this standby the primary after its source was lost. Fails while the source responds.
                 type: object
                 required: [timeline, acceptDataLoss]
                 properties:
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: As for switchover.}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once a switchover or promotion has changed that value, the operation does nothing."}
                   acceptDataLoss: {type: boolean, enum: [true], description: Confirms that writes that the standby has not received will be lost.}
               ttlSecondsAfterFinished:
-                description: Number of seconds after which a finished operation is deleted. One with a timeline stays until that timeline has ended.
+                description: Number of seconds after which a finished operation is deleted. A switchover, abortSwitchover or promote is not deleted before the cluster has left the timeline that the operation names.
                 type: integer
                 format: int32
                 minimum: 0
@@ -119,7 +119,7 @@ spec:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux do not take a new object for finished."}
               conditions:
                 description: The conditions Complete and Failed, as in a Job.
                 type: array

@@ -54,7 +54,7 @@ spec:
                 properties:
                   name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace.}
               source:
-                description: The data to restore. Defaults to the cluster's newest valid backup or archived point in its spec.backup.store.
+                description: The data to restore. Defaults to the cluster's newest data in its spec.backup.store, which is the newest valid backup or the end of the continuous backup.
                 type: object
                 x-kubernetes-validations:
                 - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
@@ -96,33 +96,33 @@ spec:
                           claimName: {type: string, minLength: 1, maxLength: 253}
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
-                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. A directory selects its newest valid backup. Defaults to the cluster's directory."}
-                  dataVolume: {type: string, minLength: 1, maxLength: 253, description: Name of the PersistentVolumeClaim of a member that is no longer running.}
+                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. If the path is a directory, the newest valid backup in that directory is restored. Defaults to the directory of this cluster's backups."}
+                  dataVolume: {type: string, minLength: 1, maxLength: 253, description: "Name of the PersistentVolumeClaim of a former member, whose data is restored instead of a snapshot. That member must not be running."}
                   time: {type: string, format: date-time, description: Restores the continuous backup to this time.}
                   revision: {type: integer, format: int64, minimum: 1, description: Restores the continuous backup to this revision.}
-                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "Selects one timeline of the continuous backup, as fairleadctl snapshot list shows them."}
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "After a restore or a promotion, the continuous backup holds several histories, called timelines. This field selects one of them. fairleadctl snapshot list shows their IDs."}
               users:
                 description: With Keep, the snapshot's users and roles are restored. With Reset, they are discarded, and authentication is disabled until the cluster's spec.auth enables it.
                 type: string
                 enum: [Keep, Reset]
                 default: Keep
               bumpRevision:
-                description: Raises the revision by this amount above both the snapshot's and the cluster's revision, and marks earlier revisions as compacted, so that watchers relist. 0 keeps the revision and history.
+                description: The restored cluster starts this many revisions above the snapshot's revision or the cluster's last known revision, whichever is higher. Earlier revisions are marked as compacted, so that watching clients read their keys again. The value 0 keeps the snapshot's revision and history.
                 type: integer
                 format: int64
                 minimum: 0
                 maximum: 1000000000000
                 default: 1000000000
-              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "Idempotency key. A restore whose ID has already completed is not run again, so the object can stay in Git. The cluster records the last 256 IDs."}
+              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "A name that you choose for this restore. The cluster restores each ID only once, so creating the object again does not replace the data again. The cluster records the last 256 IDs."}
               dryRun: {type: boolean, default: false, description: "If true, the snapshot is only restored to a temporary volume and verified. The members are not changed."}
-              safetyBackup: {type: boolean, default: true, description: "If true, the members are stopped only after their current data has been backed up."}
-              allowOtherCluster: {type: boolean, default: false, description: "Allows a snapshot from another FairleadCluster, including an earlier one with the same name, or from another tool."}
+              safetyBackup: {type: boolean, default: true, description: "If true, the operator backs up the cluster's current data before it stops the members for the restore."}
+              allowOtherCluster: {type: boolean, default: false, description: "Allows restoring a snapshot of another FairleadCluster, including an earlier one with the same name, or a snapshot that another tool such as etcdctl saved."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds.}
           status:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux do not take a new object for finished."}
               conditions:
                 description: The conditions Complete and Failed, as in a Job.
                 type: array
