@@ -3,6 +3,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <cstring>
@@ -19,6 +20,7 @@
 #include <absl/log/globals.h>
 #endif
 
+#include "base/text.h"
 #include "base/url.h"
 #include "base/x509/x509.h"
 #include "ctl/cli/exit.h"
@@ -74,7 +76,7 @@ Clock::time_point after(int64_t nanos) {
 
 std::string read_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
-  if (!in) fail(kExitBadArgs, "open " + path + ": no such file or directory");
+  if (!in) fail(kExitBadArgs, "open " + path + ": " + lower_case(strerror(errno)));
   std::stringstream text;
   text << in.rdbuf();
   return text.str();

@@ -1,7 +1,6 @@
 #include "ctl/replication/verbs.h"
 
 #include <poll.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include <thread>
@@ -131,14 +130,16 @@ void replicate(Context& c) {
   if (status.code() != Code::kCancelled) must(status);
 }
 
-// Input from before the first call is discarded, so that a stray key does not confirm anything.
-std::function<bool()> enter_pressed(bool confirmed) {
-  return [confirmed, first = true]() mutable {
-    if (std::exchange(first, false)) tcflush(STDIN_FILENO, TCIFLUSH);
+// The promotion cannot be undone, so an impatient Enter must not confirm it.
+std::function<bool()> isolation_typed(bool confirmed) {
+  return [confirmed]() mutable {
     pollfd input{STDIN_FILENO, POLLIN, 0};
     std::string line;
-    return confirmed =
-               confirmed || (isatty(STDIN_FILENO) == 1 && poll(&input, 1, 0) == 1 && standard_input().next(line));
+    if (confirmed || isatty(STDIN_FILENO) != 1 || poll(&input, 1, 0) != 1 || !standard_input().next(line))
+      return confirmed;
+    confirmed = trimmed(line) == "isolated";
+    if (!confirmed) fputs("Still waiting for etcd to stop. If no client can reach it, type 'isolated'.\n", stderr);
+    return confirmed;
   };
 }
 
@@ -201,7 +202,7 @@ void switchover(Context& c) {
   if (c.on("abort") && (c.on("dry-run") || c.on("source-isolated")))
     fail(kExitBadArgs, "--abort cannot be combined with --dry-run or --source-isolated");
   if (c.nanos("timeout") <= 0) fail(kExitBadArgs, "--timeout must be positive");
-  Clusters clusters(c, {c.on("drop-v2") || c.on("abort"), enter_pressed(c.on("source-isolated"))});
+  Clusters clusters(c, {c.on("drop-v2") || c.on("abort"), isolation_typed(c.on("source-isolated"))});
   replicator::Switchover steps(clusters.process, clusters.source, clusters.to);
   if (c.on("abort")) return abort_switchover(c, clusters, steps);
 

@@ -1,6 +1,7 @@
 """Live migration from etcd."""
 
 import json
+import os
 import secrets
 import signal
 
@@ -212,3 +213,26 @@ def test_replication_does_not_crash_etcd_during_its_upgrade_from_3_4(work):
     expected = json.loads(etcd.ctl("auth", "status", "-w=json").stdout)["authRevision"]
     wait_for("the password", lambda: json.loads(target.ctl("auth", "status", "-w=json").stdout)["authRevision"] == expected)
     assert replicator.running()
+
+
+def test_only_a_typed_word_confirms_the_isolation(work, pair):
+    pair.replicate()
+    keyboard, terminal = os.openpty()
+    with open(keyboard, "w", buffering=1) as keys, open(terminal) as stdin:
+        command = programs.FAIRLEADCTL, "switchover", "--yes", *pair.flags
+        switchover = Process(work / "switchover.log", *command, stdin=stdin).spawn()
+        switchover.wait_for_log("Stop all etcd members")
+        for count, line in enumerate(("\n", "y\n"), 1):
+            keys.write(line)
+            switchover.wait_for_log("Still waiting for etcd to stop", count)
+        assert role(pair.target) == "standby"
+        keys.write("isolated\n")
+        assert switchover.wait() == 0
+    assert role(pair.target) == "primary"
+
+
+def test_status_does_not_take_the_fence_for_corruption(pair):
+    pair.replicate()
+    fence(pair).kill()
+    output = pair.source.ctl("status", code=None).stdout
+    assert "switchover --abort" in output and "delete its data" not in output

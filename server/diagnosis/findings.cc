@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <set>
 
 #include "base/text.h"
@@ -142,6 +143,15 @@ void judge_alarms(const Survey& s, Findings& out) {
     bool full = a.alarm() == pb::NOSPACE;
     const MemberView* v = s.by_id(a.memberid());
     bool fairlead = v && v->fairlead();
+    // A switchover fences etcd with an alarm for an ID that no member has. The data is intact then.
+    if (a.alarm() == pb::CORRUPT && a.memberid() != 0 && !v && s.have_list) {
+      out.push_back({"alarms", Level::kFail, s.name_of(a.memberid()),
+                     "CORRUPT alarm is active for an ID that is not a member: a switchover from etcd blocks writes in "
+                     "this way, and a removed member can leave such an alarm behind",
+                     "delete no data. Finish the switchover or cancel it with `switchover --abort`; if it has already "
+                     "promoted its target, stop this cluster. Without a switchover, run `alarm disarm`"});
+      continue;
+    }
     out.push_back(
         {"alarms", Level::kFail, s.name_of(a.memberid()),
          full                       ? "NOSPACE alarm is active: only reads, deletes and compactions are accepted"
@@ -201,6 +211,24 @@ void judge_lag(const Survey& s, const Limits& limits, Findings& out) {
       out.push_back({"lag", Level::kFail, v.name(),
                      "is " + format_count(behind, "entry", "entries") + " behind the leader",
                      "it is catching up, or its disk, CPU or network is slow; if it lasts, run fairleadctl doctor"});
+  }
+}
+
+// Members that were restored from different points share a Raft log, but not their data. Only a standby and etcd can
+// report a revision from the middle of an entry.
+void check_revisions(const Survey& s, Findings& out) {
+  if (const auto replication = replication_of(s); replication && replication->role != "primary") return;
+  std::map<uint64_t, const MemberView*> by_applied_index;
+  for (const MemberView& v : s.members) {
+    if (!v.answers || !v.fairlead()) continue;
+    const MemberView& other = *by_applied_index.try_emplace(v.status.raftappliedindex(), &v).first->second;
+    if (other.status.header().revision() == v.status.header().revision()) continue;
+    out.push_back({"revisions", Level::kFail, v.name(),
+                   "is at revision " + std::to_string(v.status.header().revision()) + ", but " + other.name() +
+                       " is at revision " + std::to_string(other.status.header().revision()) +
+                       " after the same Raft entry: their data differs",
+                   "stop the clients; if the members were restored from different backups or times, restore all of "
+                   "them from the same one, and otherwise save a snapshot of each member before you replace any"});
   }
 }
 
@@ -305,6 +333,7 @@ Findings judge_service(const Survey& s, const Limits& limits) {
   judge_damage(s, out);
   judge_quota(s, out);
   judge_lag(s, limits, out);
+  check_revisions(s, out);
   judge_learners(s, limits, out);
   judge_clock(s, limits, out);
   judge_free_disk(s, out);

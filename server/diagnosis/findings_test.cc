@@ -150,6 +150,14 @@ TEST(Findings, AlarmsAndQuota) {
   EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail alarms m2"}));
 }
 
+TEST(Findings, DifferentRevisionsAfterTheSameEntry) {
+  Survey s = healthy();
+  s.members[2].status.mutable_header()->set_revision(7);
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail revisions m3"}));
+  s.members[2].status.set_raftappliedindex(20'007);
+  EXPECT_EQ(complaints(diagnose_all(s)), Lines()) << "a member that has applied more entries";
+}
+
 TEST(Findings, ClocksThatAreSurelyApart) {
   Survey s = healthy();
   s.members[1].clock_ahead_seconds = 0.9;

@@ -39,7 +39,8 @@ Status Replicator::run_once() {
         next->forced()
             ? "the target replaced this source in a forced promotion. If that was a drill, delete the target's data, "
               "and run 'promote --force' on the source"
-            : "the target was promoted in place of this source; to make the source its standby, swap --from and --to");
+            : "the target was promoted in place of this source; to make a Fairlead source its standby, swap --from and "
+              "--to");
   if (!promoted) return attach_and_copy(false);
   env_.log("the target was promoted; replication has finished");
   return {};

@@ -176,7 +176,8 @@ Status Switchover::wait_until_isolated(const ClusterStatus& source) {
   if (source_.isolated()) return {};
   RETURN_IF_ERROR(finish(RoleRequest::MARK_VERIFIED, source.revision(), source.applied_index()));
   env_.log(
-      "the target is identical to etcd. Stop all etcd members now. Or cut off etcd's clients, and then press Enter or "
+      "the target is identical to etcd. Stop all etcd members now. Or cut off etcd's clients, and then type 'isolated' "
+      "or "
       "run this command again with --source-isolated");
   for (bool isolated = false; !isolated;) {
     if (env_.now_ms() >= deadline_) return {Code::kDeadlineExceeded, "timed out waiting for etcd to stop"};
@@ -210,7 +211,8 @@ Status Switchover::attempt_abort() {
   ASSIGN_OR_RETURN(const ClusterStatus target, status_of(target_));
   if (target.role() != ClusterStatus::STANDBY)
     return failed_precondition(
-        "cannot abort, because the target is not a standby. If it was promoted, switch over in the other direction");
+        "cannot abort, because the target is not a standby. If it was promoted, switch over in the other direction. "
+        "If the source is etcd, the only way back is to restore a snapshot of the target (docs/migrate.md)");
   RETURN_IF_ERROR(source.status());
   if (timeline_of(*source) != timeline_of(target))
     return failed_precondition("cannot abort, because the target does not follow this source");
