@@ -240,6 +240,27 @@ bool has_newer_backup(const std::vector<backup::Candidate>& backups, int64_t tim
   return newer;
 }
 
+// A cluster that lost its data and restarted empty keeps saving backups. By default, those must not hide the data.
+Status check_newest_has_data(const backup::Store& store, const std::vector<archive::Generation>& generations,
+                             const std::vector<backup::Candidate>& backups) {
+  struct Choice {
+    int64_t time_ms, revision;
+    std::string url;
+  };
+  std::vector<Choice> choices;
+  for (const archive::Generation& g : generations)
+    if (g.base() != nullptr) choices.push_back({g.last_ms(), g.last_revision(), store.url(g.dir)});
+  for (const backup::Candidate& b : backups)
+    if (b.backup && !b.known_damaged)
+      choices.push_back({b.backup->manifest.created * 1000, b.backup->manifest.revision, store.url(b.object)});
+  std::ranges::sort(choices, std::greater(), [](const Choice& c) { return std::pair(c.time_ms, c.revision); });
+  const auto with_data = std::ranges::find_if(choices, [](const Choice& c) { return c.revision > 1; });
+  if (with_data == choices.begin() || with_data == choices.end()) return {};
+  return invalid_argument("the newest backup is of a cluster in which no key was ever written: " + choices.front().url +
+                          ". The newest backup with keys is at revision " + std::to_string(with_data->revision) + ": " +
+                          with_data->url + ". Pass the URL of the one that you want");
+}
+
 // Removes the newest generations until one has a recoverable point, and returns the last such point.
 Result<archive::Point> skip_damage(archive::Catalog& catalog, std::vector<archive::Generation>& all,
                                    const std::optional<backup::Key>& key) {
@@ -265,6 +286,7 @@ std::optional<Result<Report>> try_archive(Context& c, const RestoreArgs& args, c
   std::erase_if(all, [](const auto& g) { return g.base() == nullptr && g.problem.is_ok(); });
   const size_t generations = all.size();
   if (goal.is_latest() && goal.timeline == 0) {
+    RETURN_IF_ERROR(check_newest_has_data(*location.store, all, backups));
     if (all.empty()) return std::nullopt;
     const archive::Generation last = all.back();
     const auto has_other_name = [&](const auto& b) { return b.backup && b.backup->manifest.name != last.name(); };

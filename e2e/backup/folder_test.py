@@ -3,11 +3,13 @@
 import json
 import os
 import pathlib
+import re
 import secrets
 import shutil
+import time
 
 import pytest
-from harness import fairleadctl, programs, run
+from harness import Cluster, Process, fairleadctl, programs, run, wait_for
 
 USER = os.getuid() or 65534
 
@@ -150,3 +152,48 @@ def test_a_retention_may_be_in_days(client):
     backups = [client.save(), client.save()]
     client.run("snapshot prune store --name prod --keep-within 7d")
     assert sorted(client.listed()) == backups
+
+
+def test_an_unreadable_certificate_is_not_reported_as_missing(client):
+    (client.work / "ca.crt").touch(mode=0)
+    client.url = client.url.replace("http:", "https:")
+    client.run("--cacert ca.crt snapshot save a.db", "open ca.crt: permission denied")
+    client.run("--cacert other.crt snapshot save a.db", "open other.crt: no such file or directory")
+
+
+@pytest.mark.parametrize("archive", [False, True])
+def test_backups_of_a_cluster_that_restarted_empty_do_not_hide_the_data(work, member, archive):
+    store = work / "store"
+
+    def back_up(revision):
+        if not archive:
+            return member.ctl("snapshot", "save", "--to", store, "--name=prod")
+        command = programs.FAIRLEADCTL, *member.client_flags(), "snapshot", "archive", "--to", store, "--name=prod"
+        archiver = Process(work / "archiver.log", *command, "--upload-interval=100ms").spawn()
+        archiver.wait_until("a base backup", lambda: f" to {revision}," in fairleadctl("snapshot", "list", store).stdout)
+        return archiver.stop()
+
+    member.put("key", "value")
+    back_up(2)
+    member.kill()
+    shutil.rmtree(member.data)
+    time.sleep(1)  # A snapshot's time is in whole seconds.
+    member.start()
+    back_up(1)
+    restore = "snapshot", "restore", "--data-dir"
+    refused = fairleadctl(*restore, work / "default", store, code=None)
+    assert refused.returncode != 0 and not (work / "default").exists()
+    empty, with_keys = re.search(r"written: (\S+)\. .* revision 2: (\S+)\. ", refused.stderr).groups()
+    assert "revision 2, 1 key version" in fairleadctl(*restore, work / "keys", with_keys).stderr
+    assert "revision 1, 0 key versions" in fairleadctl(*restore, work / "empty", empty).stderr
+
+
+def test_status_notices_members_that_were_restored_from_different_snapshots(work, member):
+    cluster = Cluster(work)
+    for restored in cluster:
+        member.put("key", restored.name)
+        member.ctl("snapshot", "save", work / "snapshot.db")
+        identity = "--name", restored.name, "--initial-advertise-peer-urls", restored.peer_url, "--initial-cluster", cluster.initial_cluster
+        fairleadctl("snapshot", "restore", work / "snapshot.db", "--data-dir", restored.data, *identity)
+    cluster.start()
+    wait_for("the finding", lambda: "their data differs" in cluster.ctl("status", code=1).stdout)
