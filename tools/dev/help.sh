@@ -140,7 +140,7 @@ Benchmarks:
       --merge           replace only the measured parts of an earlier report
       publish [--only PART] [--quick] [--render]
                         measure a clean commit, and write docs/performance/report.md
-                        and the figures of the README
+                        and the figures of the README                                       22 min
       kubernetes        replay Kubernetes' requests; find the most nodes sustained          20 min
       apiserver         run k8s.io/apiserver's storage benchmarks on Fairlead and etcd      6 min
       start [--rounds N] [--starts N]

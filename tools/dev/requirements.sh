@@ -41,8 +41,8 @@ requirements_of() {
     'bench '*'-h '* | 'bench '*'--help '*) echo python3 ;;
     'bench backup '*) echo @build zstd ;;
     'bench zookeeper '*) echo @build zookeeper ;;
-    'bench '*--baseline* | 'bench '*--release*) echo @e2e +clone ;;
-    'bench '*) echo @e2e ;;
+    'bench '*--baseline* | 'bench '*--release*) echo @e2e nftables +clone ;;
+    'bench '*) echo @e2e nftables ;;
     'build '* | 'sim '* | 'image ' | 'setup --build ') echo @build ;;
     'demo ') echo +root @kubernetes ;;
     'demo --local ') { has_read_only_build && hash curl python3 2>/dev/null; } || echo @build ;;
