@@ -72,7 +72,9 @@ spec:
                 description: >-
                   Recovers from permanent quorum loss. The cluster is rebuilt from the data of one member, and new
                   members with empty volumes join it. The old volumes are kept. The operation fails if the cluster has
-                  a quorum, or if a majority of the members may still have its data.
+                  a quorum. A member that is merely down counts as having its data, until Kubernetes or the member's
+                  server reports a loss, such as a deleted PersistentVolumeClaim. While a majority of the voting members
+                  count as having their data, the operation waits, and it fails ten minutes after it was created.
                 type: object
                 required: [from, acceptDataLoss]
                 properties:
@@ -95,7 +97,7 @@ spec:
                 properties:
                   timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. A successful switchover changes that value, and the operation then does nothing. The operation can therefore stay in Git without running twice."}
                   timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 600, description: "Number of seconds after which an unfinished switchover is rolled back."}
-                  sourceIsolated: {type: boolean, description: "If the source is etcd, the switchover normally waits until etcd has stopped. Set this to true to confirm instead that no client can reach etcd."}
+                  sourceIsolated: {type: boolean, description: "If the source is etcd, the switchover waits until etcd has stopped, unless this field is true. By setting it to true, you confirm that no client can reach etcd."}
               abortSwitchover:
                 description: Cancels an unfinished switchover to this standby, so that its source accepts writes again.
                 type: object
