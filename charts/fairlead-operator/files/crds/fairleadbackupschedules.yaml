@@ -104,7 +104,7 @@ spec:
               verifyEvery: {type: integer, format: int32, minimum: 1, description: "How often a restore drill runs if verify is Restore. With the value N, a drill tests the first backup and every Nth after it. After a failed drill, every backup is tested until a drill succeeds. Defaults to 1. A change takes effect with the next backup."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
-                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If retention is unset, all backups are kept. A change takes effect immediately.
+                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest valid backup is always kept. A backup is valid if it was saved and verified, and has passed its restore drill if it had one. If retention is unset, all backups are kept. A change takes effect immediately.
                 type: object
                 minProperties: 1
                 properties:
@@ -136,7 +136,7 @@ spec:
                     message: {type: string, maxLength: 32768}
               lastScheduleTime: {type: string, format: date-time, description: Scheduled time of the most recent backup.}
               nextScheduleTime: {type: string, format: date-time, description: Scheduled time of the next backup.}
-              lastSuccessfulTime: {type: string, format: date-time, description: Time of the last successful backup.}
+              lastSuccessfulTime: {type: string, format: date-time, description: Time of the newest valid backup. A backup that failed its restore drill does not count.}
               runs: {type: integer, format: int64, description: Number of backups started.}
               lastDrill:
                 description: Result of the most recent restore drill (a test restore of a backup into a temporary directory).

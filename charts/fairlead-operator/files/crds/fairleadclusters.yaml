@@ -342,7 +342,7 @@ spec:
                     type: object
                     properties:
                       recoveryWindow:
-                        description: How far into the past a restore can go, such as 7d. Files of the archive that are not needed for this period are deleted.
+                        description: How far into the past a restore can go, such as 7d. A file of the archive is deleted once no restore within this period needs it.
                         type: string
                         pattern: '^([1-9][0-9]{0,5}(m|h)|[1-9][0-9]{0,3}d)$'
                         default: 168h
@@ -425,7 +425,7 @@ spec:
                 type: object
                 properties:
                   totalLoss:
-                    description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, the operator restores the newest valid backup from spec.backup.store, and all writes after that backup are lost. A change takes effect immediately.
+                    description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, the operator restores the newest data in spec.backup.store, which is the newest undamaged backup or the end of the continuous backup. All later writes are lost. A change takes effect immediately.
                     type: string
                     enum: [Wait, RestoreLatestVerified]
                     default: Wait
@@ -515,7 +515,7 @@ spec:
                         minLength: 1
                         maxLength: 63
                   restore:
-                    description: The snapshot to start from. The fields are explained under the spec of a FairleadRestore. Defaults to the newest valid backup in spec.backup.store of a cluster with this name and namespace.
+                    description: The snapshot to start from. The fields are explained under the spec of a FairleadRestore. Defaults to the newest undamaged data that a cluster with this name and namespace has saved in spec.backup.store.
                     type: object
                     properties:
                       source:
@@ -668,7 +668,7 @@ spec:
                   location: {type: string, maxLength: 2048, description: URL of the archive.}
                   firstRecoverableTime: {type: string, format: date-time, description: Earliest time that can be restored.}
                   lastRecoverableTime: {type: string, format: date-time, description: Latest time that can be restored.}
-                  lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the archive is behind. Writes of that period may not be in the backup store yet."}
+                  lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the archive is behind. The writes of those last seconds may not be in the backup store yet."}
                   gaps: {type: integer, format: int64, description: "Number of periods between the first and the last recoverable time that cannot be restored."}
                   lastGapTime: {type: string, format: date-time, description: End of the newest period that cannot be restored.}
               lastRestore:

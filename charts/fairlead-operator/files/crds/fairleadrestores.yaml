@@ -54,7 +54,7 @@ spec:
                 properties:
                   name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace.}
               source:
-                description: The data to restore. Defaults to the cluster's newest data in its spec.backup.store, which is the newest valid backup or the end of the continuous backup.
+                description: The data to restore. Defaults to the cluster's newest data in its spec.backup.store, which is the newest undamaged backup or the end of the continuous backup.
                 type: object
                 x-kubernetes-validations:
                 - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
@@ -96,7 +96,7 @@ spec:
                           claimName: {type: string, minLength: 1, maxLength: 253}
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
-                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. If the path is a directory, the newest valid backup in that directory is restored. Defaults to the directory of this cluster's backups."}
+                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. If the path is a directory, the newest undamaged backup in that directory is restored. Defaults to the directory of this cluster's backups."}
                   dataVolume: {type: string, minLength: 1, maxLength: 253, description: "Name of the PersistentVolumeClaim of a former member, whose data is restored instead of a snapshot. That member must not be running."}
                   time: {type: string, format: date-time, description: Restores the continuous backup to this time.}
                   revision: {type: integer, format: int64, minimum: 1, description: Restores the continuous backup to this revision.}
