@@ -147,11 +147,15 @@ class Results:
         milliseconds = self.value(figure, name)
         return f"{milliseconds:.0f} ms" if milliseconds < 500 else f"{milliseconds / 1000:.1f} s"
 
+    def ranges_overlap(self, figure: Figure) -> bool:
+        fairlead, etcd = figure.rounds(self.rows).values()
+        return max(min(fairlead), min(etcd)) <= min(max(fairlead), max(etcd))
+
     def apiserver_summary(self) -> str:
-        gains = [self.gain(case) for case in CASES]
+        gains = [1 if self.ranges_overlap(case) else self.gain(case) for case in CASES]
         faster, slower = [gain for gain in gains if gain >= GAIN_MIN], [1 / gain for gain in gains if 1 / gain >= GAIN_MIN]
         counts = [(f"{name} is {span(found)} times as fast", len(found)) for name, found in ((US, faster), (THEM, slower)) if found]
-        counts.append((f"the servers are within {GAIN_MIN - 1:.0%} of each other", len(gains) - len(faster) - len(slower)))
+        counts.append(("there is no clear difference", len(gains) - len(faster) - len(slower)))
         return ", and ".join(f"{text} in {count} of the {len(gains)} cases" for text, count in counts if count)
 
 

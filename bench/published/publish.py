@@ -97,7 +97,7 @@ def save(directory: Path, part: str, facts: Row, rows: list[Row]) -> None:
     """Replaces one part in report.json, which has one line for each row."""
     stored = read(directory)
     parts = json.dumps(stored["parts"] | {part: facts}, indent=1)
-    rows = [row for row in stored["rows"] if row["part"] != part] + [{"part": part, **row} for row in rows]
+    rows = [row for row in stored["rows"] if row["part"] != part] + [{**row, "part": part} for row in rows]
     directory.mkdir(parents=True, exist_ok=True)
     temporary = directory / "report.json.new"
     temporary.write_text(f'{{"parts": {parts},\n"rows": [\n' + ",\n".join(map(json.dumps, rows)) + "]}\n")

@@ -33,6 +33,7 @@ def test_the_published_files_match_the_stored_rounds():
 
 def test_the_stored_rounds_are_complete_and_from_clean_commits():
     stored = publish.read(publish.PUBLISHED)
+    assert {row["part"] for row in stored["rows"]} == set(PARTS)
     for name, part in PARTS.items():
         facts = stored["parts"][name]
         assert re.fullmatch("[0-9a-f]{40}", facts["commit"]), f"run ./dev bench publish --only {name}"
@@ -101,3 +102,14 @@ def test_a_failed_part_is_not_saved_and_the_next_part_runs(tmp_path, monkeypatch
     options = publish.parse_arguments(["--quick", "--only=failover", "--only=disk", "--only=disk", f"--dir={tmp_path}"])
     assert publish.main(options) == 1
     assert publish.read(options.out) == {"parts": {"disk": {"commit": ""}}, "rows": rows(page.DISK, [1], [2])}
+
+
+def test_a_part_replaces_rows_that_have_a_part_of_their_own(tmp_path):
+    for value in 1, 2:
+        publish.save(tmp_path, "connections", {}, [{"part": "put", "value": value}])
+    assert publish.read(tmp_path)["rows"] == [{"part": "connections", "value": 2}]
+
+
+def test_overlapping_rounds_are_not_called_faster():
+    assert "9 times" in results_with(page.CASES[0], [1, 1, 8], [9, 9, 9]).apiserver_summary()
+    assert "9 times" not in results_with(page.CASES[0], [1, 1, 9], [8, 9, 9]).apiserver_summary()
