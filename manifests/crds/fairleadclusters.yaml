@@ -718,8 +718,8 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
                         leftBehind: {type: boolean, description: True if the pod cannot be scheduled with its volume under the new spec.scheduling. It keeps the previous constraints until the operator replaces the member.}
-                        outside: {type: boolean, description: True for a member of the existing cluster that spec.bootstrap.joinExisting joins. The operator does not run it.}
-                  lostTimeline: {type: string, maxLength: 16, description: "After a promotion without the source's cooperation, the timeline of that former primary. The operator demotes the former primary if it returns."}
+                        outside: {type: boolean, description: True for one of the original members of a cluster that the operator takes over with spec.bootstrap.joinExisting. The operator does not run it.}
+                  lostTimeline: {type: string, maxLength: 16, description: "If this cluster was promoted by force because its source was lost, the timeline of that source. The operator demotes the source if it returns."}
                   formerMembers:
                     description: Removed members, oldest first. Each is listed at least until its pod has ended, and the list holds at most 64.
                     type: array
