@@ -73,6 +73,7 @@ void check_ignored_flags(const Context& context) {
   if (context.command().find("from-cacert") == nullptr) return;
   check_tls({"from-cacert", "from-cert"}, context.list("from"));
   check_tls({"to-cacert", "to-cert"}, context.list("to"));
+  if (context.command().find("to") == nullptr) return;  // `promote` acts on the cluster in --endpoints.
   for (const char* flag : {"endpoints", "discovery-srv"})
     if (has_value(context, flag)) fprintf(stderr, "Warning: --%s has no effect with --from and --to\n", flag);
 }

@@ -326,3 +326,16 @@ def test_promotions_can_be_limited_to_a_timeline_and_a_lost_source(pair):
     fence = pair.spawn("replicate", "--fence-only")
     pair.source.start()
     assert fence.wait() == 0 and role(pair.source) == "demoted"
+
+
+def test_a_switchover_fails_if_its_source_rejects_the_login(work):
+    rehearsal = Pair(start(work, "rehearsal"), start(work, "target"))
+    rehearsal.replicate()
+    rehearsal.run("switchover", "--yes")
+    production = start(work, "production")
+    enable_auth(production, secrets.token_hex(8))
+    assert "authentication failed" in Pair(production, rehearsal.target, "--from-user=root:wrong").error("switchover", "--yes")
+
+
+def test_promote_does_not_warn_about_its_endpoints(member):
+    assert "no effect" not in member.ctl("promote").stderr

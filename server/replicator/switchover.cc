@@ -36,7 +36,9 @@ Status Switchover::check_finished(const ClusterStatus& target) {
   if (timeline_of(target) == id_) return {};
   if (target.timelines().rbegin()->forced())
     return failed_precondition("the target is already a primary after a forced promotion");
-  const Result<ClusterStatus> source = source_.status();  // etcd is stopped by now.
+  // An etcd is stopped by now, so only an error that it returns, such as a rejected login, is a reason to fail.
+  const Result<ClusterStatus> source = source_.status();
+  if (!source.is_ok() && !is_retryable(source.status())) return source.status();
   if (source.is_ok() && source->role() == ClusterStatus::PRIMARY)
     return failed_precondition("both the source and the target are primaries: check the endpoints");
   return {};
