@@ -65,8 +65,10 @@ bool is_backup_file(const Directory& dir, const std::string& name) {
 Result<size_t> remove_from(const Directory& dir) {
   backup::Store& store = *dir.store;
   for (const std::string& object : dir.objects) {
+    // Credentials that may delete an object need not be allowed to read it.
+    const auto found = store.find(object);
     RETURN_IF_ERROR(backup::remove_backup(store, object));
-    printf("removed %s\n", store.url(object).c_str());
+    printf(found.is_ok() && !*found ? "%s does not exist\n" : "removed %s\n", store.url(object).c_str());
   }
   const backup::NameFilter filter = [&](const std::string& name) { return is_backup_file(dir, name); };
   ASSIGN_OR_RETURN(const auto left, backup::remove_leftovers(store, dir.name, time(nullptr), false, filter));

@@ -1,6 +1,7 @@
 // Implements `snapshot list`, `snapshot verify` and `snapshot prune`.
 #include <cstdio>
 #include <ctime>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "base/join.h"
@@ -25,6 +26,15 @@ Location location_argument(Context& c, const char* verb) {
   if (c.args().size() != 1)
     fail_backup(invalid_argument(std::string("snapshot ") + verb + " requires exactly one argument, a URL"));
   return open_location(c, c.args()[0]);
+}
+
+// A mistyped directory must fail a scheduled job, instead of looking like one without backups.
+Location existing_location(Context& c, const char* verb) {
+  Location location = location_argument(c, verb);
+  std::error_code error;
+  if (!backup::is_url(location.url()) && !std::filesystem::exists(location.url(), error) && !error)
+    fail_backup(not_found(location.url() + " does not exist. Check the path, or save a backup there first"));
+  return location;
 }
 
 // ---- list -----------------------------------------------------------------------------------------------------------
@@ -72,7 +82,7 @@ void print(const std::vector<Backup>& all, const std::vector<archive::Generation
 void list_backups(Context& c) {
   begin_result(c, Reason::kError);
   const Printer printer(c);
-  const Location location = location_argument(c, "list");
+  const Location location = existing_location(c, "list");
   Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.dir());
   if (!all.is_ok()) fail_backup(all.status());
   if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
@@ -126,7 +136,7 @@ backup::Retention rules_of(Context& c) {
 
 void prune(Context& c) {
   begin_result(c, Reason::kError);
-  const Location location = location_argument(c, "prune");
+  const Location location = existing_location(c, "prune");
   const std::string name = c.text("name"), why = backup::backup_name_error(name);
   if (!why.empty())
     fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));

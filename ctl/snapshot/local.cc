@@ -95,4 +95,24 @@ std::string wait_for_directory(Context& context, const std::string& dir) {
   }
 }
 
+Result<int> claim_temporary_file(const std::string& path) {
+  const auto failure = [&](const std::string& why) {
+    return Status(Code::kUnavailable, "could not open " + path + " (open " + path + ": " + why + ")");
+  };
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (fd < 0) return failure(errno_text());
+  // A file system without locks gives no protection. The other save may also have renamed the file just before this
+  // one got the lock.
+  const bool locked_by_other = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  struct stat opened = {}, named = {};
+  std::string why;
+  if (locked_by_other || fstat(fd, &opened) != 0 || stat(path.c_str(), &named) != 0 || opened.st_ino != named.st_ino)
+    why = "another save to this file is in progress";
+  else if (fchmod(fd, 0600) != 0 || (opened.st_size > 0 && ftruncate(fd, 0) != 0))  // It holds the cluster's secrets.
+    why = errno_text();
+  if (why.empty()) return fd;
+  close(fd);
+  return failure(why);
+}
+
 }  // namespace fairlead::ctl

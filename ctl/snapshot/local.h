@@ -40,4 +40,8 @@ class FileLock {
 // The same for a data directory of ours, which its user locks again: "" or why it stays locked.
 std::string wait_for_directory(Context& context, const std::string& dir);
 
+// Opens the temporary file of a save, empties it, makes it private, and returns its descriptor. While that is open,
+// another save to the same file fails instead of overwriting this one, so close it only after the rename.
+Result<int> claim_temporary_file(const std::string& path);
+
 }  // namespace fairlead::ctl

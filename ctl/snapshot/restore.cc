@@ -220,6 +220,11 @@ Result<Report> restore_archive(const RestoreArgs& args, const backup::Store& sto
     if (args.initial_cluster.size() > 1)
       fprintf(stderr, "for the same data on the other members, restore %s %s\n",
               store.url(replay.generation().dir).c_str(), flag.c_str());
+    if (!goal.is_latest() && !args.mark_compacted)
+      fputs(
+          "Warning: clients that have seen later revisions will miss changes. If there are any, restore with "
+          "--bump-revision 1000000000 --mark-compacted\n",
+          stderr);
     const auto keys = [&](const archive::KeyVisitor& visit) { return replay.read_history(state, visit); };
     return Source{"", report_point(store, replay.generation(), goal, point), true,
                   skipped + (point.damage.is_ok() ? 0 : 1),

@@ -1,6 +1,8 @@
 // Implements `snapshot save --data-dir`.
 #include "ctl/snapshot/survivor.h"
 
+#include <unistd.h>
+
 #include <cstdio>
 #include <optional>
 
@@ -75,8 +77,9 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
   require_absent(path);
   std::unique_ptr<import::Survivor> survivor = open_survivor(c, dir, wal_dir);
 
-  [[maybe_unused]] Status old = disk.remove(part);
-  Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // mode 0600
+  const Result<int> claim = claim_temporary_file(part);
+  if (!claim.is_ok()) fail_save(claim.status(), kExitInterrupted);
+  Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kReadWrite);
   if (!file.is_ok())
     fail_save({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
   if (Status s = replay(*survivor); !s.is_ok()) remove_and_fail(part, kExitError, s);
@@ -86,6 +89,7 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
   progress.end();
   if (!written.is_ok()) remove_and_fail(part, kExitInterrupted, written);
   if (Status s = disk.rename(part, path); !s.is_ok()) remove_and_fail(part, kExitInterrupted, s);
+  close(*claim);
   if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_save(s, kExitInterrupted);
 
   if (survivor->is_older_copy())

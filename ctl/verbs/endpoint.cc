@@ -222,10 +222,11 @@ void snapshot_save(Context& c) {
   Client client = make_client(c);
   Printer printer(c);
   std::string part = path + ".part";
-  // It holds every secret of the cluster: its owner's alone, also where one was left behind that others may read.
-  int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  FILE* file = fd >= 0 && fchmod(fd, 0600) == 0 ? fdopen(fd, "wb") : nullptr;
-  if (!file) fail(kExitInterrupted, "could not open " + part + " (open " + part + ": " + errno_text() + ")");
+  const Result<int> claimed = claim_temporary_file(part);
+  if (!claimed.is_ok()) fail(kExitInterrupted, std::string(claimed.status().message()));
+  const int fd = *claimed;
+  FILE* file = fdopen(fd, "wb");
+  if (!file) give_up(part, "could not open " + part + " (" + errno_text() + ")");
   auto channel = client.connected_channel();
   if (!channel) give_up(part, error_text(client.no_connection()));
   grpc::ClientContext context;
@@ -257,9 +258,9 @@ void snapshot_save(Context& c) {
   if (bytes % 512 != 32) give_up(part, "sha256 checksum not found [bytes: " + std::to_string(bytes) + "]");
   if (!checksum.finish().is_ok()) give_up(part, "checksum mismatch in the received snapshot; try again");
   if (fflush(file) != 0 || fsync(fileno(file)) != 0) give_up(part, "could not sync " + part + ": " + errno_text());
-  fclose(file);
   if (rename(part.c_str(), path.c_str()) != 0)
     give_up(part, "could not rename " + part + " to " + path + " (" + errno_text() + ")");
+  fclose(file);
   printf("Snapshot saved at %s\n", path.c_str());
   if (!version.empty()) printf("Server version %s\n", version.c_str());
 }

@@ -9,7 +9,7 @@ import shutil
 import time
 
 import pytest
-from harness import Cluster, Process, fairleadctl, programs, run, wait_for
+from harness import Cluster, Process, fairleadctl, free_port, programs, run, wait_for
 
 USER = os.getuid() or 65534
 
@@ -136,6 +136,7 @@ def test_empty_and_ineffective_flags_of_other_commands(client):
     assert not list(client.work.glob("*.etcd"))
     v2 = fairleadctl("v2", "--endpoints", client.url, "rm", "key", "--with-value=", code=None)
     assert v2.returncode != 0 and "is empty" in v2.stderr, v2
+    client.save()
     for line in (
         "get a --user=",
         "get a --password=p",
@@ -197,3 +198,46 @@ def test_status_notices_members_that_were_restored_from_different_snapshots(work
         fairleadctl("snapshot", "restore", work / "snapshot.db", "--data-dir", restored.data, *identity)
     cluster.start()
     wait_for("the finding", lambda: "their data differs" in cluster.ctl("status", code=1).stdout)
+
+
+@pytest.mark.parametrize("command", ["list", "prune --name prod --keep-last 1", "prune --name prod --recovery-window 7d"])
+def test_a_mistyped_directory_is_an_error(client, command):
+    client.save()
+    client.run(f"snapshot {command} stroe", "stroe does not exist")
+    client.run(f"snapshot {command} store")
+
+
+def test_delete_does_not_claim_to_have_removed_an_absent_backup(client):
+    first, _ = client.save(), client.save()
+    assert client.run(f"snapshot delete {first}").stdout == f"removed {first}\n"
+    assert client.run(f"snapshot delete {first}").stdout == f"{first} does not exist\n"
+
+
+@pytest.mark.parametrize("offline", [False, True])
+def test_a_second_save_does_not_overwrite_one_in_progress(work, member, offline):
+    file, part = work / "backup.db", work / "backup.db.part"
+    member.put("key", "value")
+    if offline:
+        member.stop()
+    source = ["--data-dir", member.data] if offline else member.client_flags()
+    command = programs.FAIRLEADCTL, "snapshot", "save", file, f"--endpoints=127.0.0.1:{free_port()}", "--dial-timeout=5m"
+    waiting = Process(work / "waiting.log", *command).spawn()
+    waiting.wait_until("its lock", lambda: f":{part.stat().st_ino} " in pathlib.Path("/proc/locks").read_text())
+    part.write_bytes(b"received so far")
+    assert "another save to this file is in progress" in fairleadctl("snapshot", "save", file, *source, code=5).stderr
+    assert part.read_bytes() == b"received so far" and not file.exists()
+    waiting.kill()
+    fairleadctl("snapshot", "save", file, *source)
+    fairleadctl("snapshot", "status", file)
+
+
+def test_a_restore_to_an_earlier_revision_points_to_the_bump(work, member):
+    store = work / "store"
+    member.put("key", "first")
+    command = programs.FAIRLEADCTL, *member.client_flags(), "snapshot", "archive", "--to", store, "--upload-interval=100ms"
+    archiver = Process(work / "archiver.log", *command).spawn()
+    archiver.wait_for_log("the base backup is complete")
+    member.put("key", "second")
+    archiver.wait_until("the change", lambda: "2 to 3," in fairleadctl("snapshot", "list", store).stdout)
+    for name, flags, warns in (("a", "--to-rev=2", True), ("b", "--to-rev=2 --bump-revision=9 --mark-compacted", False), ("c", "", False)):
+        assert ("will miss changes" in fairleadctl("snapshot", "restore", store, "--data-dir", work / name, *flags.split()).stderr) == warns
