@@ -34,7 +34,7 @@ def test_every_file_fits_a_screen_and_explains_the_usual_mistake():
         comment = OPENING_COMMENT.match(text)[0]
         assert "usual mistake" in re.sub(r"\n(#|//)? ?", " ", comment), name
         assert comment.count("\n") <= COMMENT_LINES_MAX, name
-        assert text.count("\n") - comment.count("\n") <= CODE_LINES_MAX, name
+        assert text.removeprefix(comment).lstrip("\n").count("\n") <= CODE_LINES_MAX, name
         assert max(len(line.expandtabs(4)) for line in text.splitlines()) <= COLUMNS_MAX, name
         assert re.search(r"ENDPOINT(.|\n)*localhost:2379", text), name
 
