@@ -18,6 +18,8 @@ FLAG = re.compile(r"`(?:[^`]* )?--([a-z][a-z0-9-]+)[^`]*`")
 METRIC = re.compile(r"\b((?:fairlead|etcd)_[a-z0-9_]+[a-z0-9])\b(?!\*)")
 # The docs also mention these flags of other projects' programs.
 OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "no-block", "rm"}
+# fairleadctl composes the names of these flags at run time, so a search of the sources does not find them.
+COMPOSED_FLAGS = {f"{side}-{name}" for side in ("from", "to") for name in ("cacert", "cert", "key", "user")}
 # This page also lists the etcd metrics that Fairlead lacks. e2e/interop/observability/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
 NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
@@ -80,7 +82,7 @@ def sources(*folders: str) -> str:
 
 def unknown_flags(page: pathlib.Path) -> Iterator[str]:
     tables, scripts = sources("server", "ctl"), sources("server", "ctl", "e2e", "tools", "bench", "operator")
-    for name in sorted(set(FLAG.findall(without_code(page.read_text()))) - OTHER_FLAGS):
+    for name in sorted(set(FLAG.findall(without_code(page.read_text()))) - OTHER_FLAGS - COMPOSED_FLAGS):
         if f'"{name}"' not in tables and f"--{name}" not in scripts:
             yield f"names the flag --{name}, which no program has"
 
