@@ -92,3 +92,5 @@ def test_the_cluster_of_the_readme_is_backed_up(pushed, archive):
         kubectl("wait", *wait_for("a backup", lambda: kubectl("get", "flb", "-oname").split()), "--for=condition=Complete", "--timeout=3m")
         kubectl("delete", "flc/demo", "--timeout=2m")  # Its final backup needs the bucket.
         kubectl("delete", "flbs,flb", "--all", "--timeout=2m")
+        assert len(kubectl("get", "pvc", "-oname").split()) == 3, "the manifest retains the volumes"
+        kubectl("delete", "pvc", "--all", "--timeout=2m")
