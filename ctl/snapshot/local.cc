@@ -99,7 +99,8 @@ Result<int> claim_temporary_file(const std::string& path) {
   const auto failure = [&](const std::string& why) {
     return Status(Code::kUnavailable, "could not open " + path + " (open " + path + ": " + why + ")");
   };
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (fd < 0 && errno == ELOOP) return failure("it is a symbolic link; remove it");
   if (fd < 0) return failure(errno_text());
   // A file system without locks gives no protection. The other save may also have renamed the file just before this
   // one got the lock.

@@ -241,3 +241,12 @@ def test_a_restore_to_an_earlier_revision_points_to_the_bump(work, member):
     archiver.wait_until("the change", lambda: "2 to 3," in fairleadctl("snapshot", "list", store).stdout)
     for name, flags, warns in (("a", "--to-rev=2", True), ("b", "--to-rev=2 --bump-revision=9 --mark-compacted", False), ("c", "", False)):
         assert ("will miss changes" in fairleadctl("snapshot", "restore", store, "--data-dir", work / name, *flags.split()).stderr) == warns
+
+
+def test_a_save_does_not_write_through_a_linked_temporary_file(work, member):
+    (work / "other").write_text("unrelated")
+    (work / "backup.db.part").symlink_to(work / "other")
+    member.stop()
+    for source in ["--data-dir", member.data], member.client_flags():
+        assert "symbolic link" in fairleadctl("snapshot", "save", work / "backup.db", *source, code=5).stderr
+        assert (work / "other").read_text() == "unrelated"
