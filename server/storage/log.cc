@@ -326,8 +326,20 @@ void Log::Core::kick() {
   uint64_t body = mark ? 0 : next_body_bytes(entries);
   BatchHeader size;
   size.body_length = static_cast<uint32_t>(body);
+  if (!next_ && (entries > 0 || mark) && !leaves_reserve(size.size())) {
+    // On a full disk, only a header with a later start can free the older segments for reuse.
+    if (header_dirty_ && !restart_pending_ && leaves_reserve(0, 2)) return write_batch(0, 0, 0);
+    waiting_for_segment_ = true;
+    return prepare(size.size() + io::kDiskBlockBytes);
+  }
   if (!take_segment_for(size.size())) return;
   write_batch(mark ? kLogMark : 0, entries, body);
+}
+
+// Returns whether this many blocks of the current segment remain after a batch of `bytes`.
+bool Log::Core::leaves_reserve(uint64_t bytes, uint64_t blocks) const {
+  return current_open_ && !end_segment_ &&
+         segments_.back()->written_bytes + bytes + blocks * io::kDiskBlockBytes <= segments_.back()->size_bytes;
 }
 
 uint64_t Log::Core::next_body_bytes(uint32_t& entries) const {

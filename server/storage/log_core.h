@@ -87,6 +87,7 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
   void note_term(Index index, Term term);
   void kick();
   bool anything_to_write() const;
+  bool leaves_reserve(uint64_t bytes, uint64_t blocks = 4) const;
   bool take_segment_for(uint64_t bytes);  // false: waits for a segment or for the link batch
   uint64_t next_body_bytes(uint32_t& entries) const;
   std::shared_ptr<io::AlignedBuffer> buffer_for(size_t bytes);
