@@ -9,7 +9,7 @@
 namespace fairlead {
 
 extern const char kBuildCommit[];                  // defined by cmake/Commit.cmake
-inline constexpr uint32_t kBuildFeatureLevel = 7;  // The server asserts that this equals state::kLevelNewest.
+inline constexpr uint32_t kBuildFeatureLevel = 8;  // The server asserts that this equals state::kLevelNewest.
 #ifdef __aarch64__
 inline constexpr char kBuildArchitecture[] = "arm64";
 #else

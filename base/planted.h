@@ -83,6 +83,21 @@ enum class PlantedBug : uint8_t {
   kReseedKeepsDeleted,         // seeding again keeps the keys whose deletes were compacted
   kReseedDropsOldCopy,         // seeding again compacts the previous copy before the new one is complete
 
+  // The choice of a history, and the commands that could leave two primaries.
+  kLatestByClock,         // on one timeline, the backup with the latest time is restored
+  kUnrelatedEnds,         // a cluster that was created empty ends the history before it
+  kBranchEndsParent,      // every branch ends its parent, also a test copy
+  kAncestorBeyondBranch,  // an ancestor's revisions after the branch point count as the cluster's own
+  kDrillIsDefault,        // a drill counts as a promotion when a history is chosen
+  kPointIgnoresRivals,    // a time or revision is restored although two timelines have it
+  kFollowerTakesNewest,   // a follower moves to any child of its timeline
+  kTimelineNotRecorded,   // a new timeline appears in the store only with its first base backup
+  kRetentionAcrossLines,  // retention treats all backups of a name as one line
+  kUnreadableIsAbsent,    // a generation that cannot be read is skipped
+  kGapHidden,             // a gap between two timelines is not listed
+  kRestartDemotes,        // a replicator demotes a source although it never saw the target as a standby
+  kSilenceIsSuccess,      // a switchover reports success although it cannot reach its source
+
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
   kOperatorLearnerWaitsForever,  // a new member that never answers is not given up
@@ -133,6 +148,7 @@ enum class PlantedBug : uint8_t {
 };
 
 constexpr PlantedBug kFirstReplicationBug = PlantedBug::kRoleNotCheckedAtApply;
+constexpr PlantedBug kFirstHistoryBug = PlantedBug::kLatestByClock;
 
 // What fairlead-sim must find.
 struct PlantedName {
@@ -206,6 +222,19 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kCompactionSkipped, "compaction_skipped"},
     {PlantedBug::kReseedKeepsDeleted, "reseed_keeps_deleted"},
     {PlantedBug::kReseedDropsOldCopy, "reseed_drops_old_copy"},
+    {PlantedBug::kLatestByClock, "latest_by_clock"},
+    {PlantedBug::kUnrelatedEnds, "unrelated_ends"},
+    {PlantedBug::kBranchEndsParent, "branch_ends_parent"},
+    {PlantedBug::kAncestorBeyondBranch, "ancestor_beyond_branch"},
+    {PlantedBug::kDrillIsDefault, "drill_is_default"},
+    {PlantedBug::kPointIgnoresRivals, "point_ignores_rivals"},
+    {PlantedBug::kFollowerTakesNewest, "follower_takes_newest"},
+    {PlantedBug::kTimelineNotRecorded, "timeline_not_recorded"},
+    {PlantedBug::kRetentionAcrossLines, "retention_across_lines"},
+    {PlantedBug::kUnreadableIsAbsent, "unreadable_is_absent"},
+    {PlantedBug::kGapHidden, "gap_hidden"},
+    {PlantedBug::kRestartDemotes, "restart_demotes"},
+    {PlantedBug::kSilenceIsSuccess, "silence_is_success"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -55,6 +55,12 @@ class [[nodiscard]] Status {
   Code code() const { return rep_ ? rep_->code : Code::kOk; }
   std::string_view message() const { return rep_ ? std::string_view(rep_->message) : std::string_view(); }
   std::string to_string() const;  // "OK" or "NOT_FOUND: message"
+  // A constant that programs can match instead of the message, or "". gRPC clients receive it as google.rpc.ErrorInfo.
+  std::string_view reason() const { return rep_ ? rep_->reason : std::string_view(); }
+  Status with_reason(std::string_view constant) && {
+    if (rep_) rep_->reason = constant;
+    return std::move(*this);
+  }
 
   bool operator==(const Status& o) const { return code() == o.code() && message() == o.message(); }
 
@@ -62,6 +68,7 @@ class [[nodiscard]] Status {
   struct Rep {
     Code code;
     std::string message;
+    std::string_view reason = {};
   };
   std::unique_ptr<Rep> rep_;
 };

@@ -50,6 +50,7 @@ Result<Backup> load(Store& store, const std::string& object, const std::optional
   Result<Manifest> manifest = got.is_ok() ? parse_manifest(text.text) : got;
   if (!manifest.is_ok()) return without_manifest(object, manifest.status());
   Backup out{object, std::move(*manifest), ""};
+  out.stored_at = existing ? existing->changed : 0;
   if (!existing)
     out.problem = "the snapshot object is missing";
   else if (existing->bytes != out.manifest.object_bytes)
@@ -87,25 +88,17 @@ Status read_object(Store& store, const Backup& backup, const std::optional<Key>&
 }
 
 // Applies the retention rules to the backups without a known problem.
-PruneResult apply_rules(const std::vector<Backup>& all, const Retention& rules) {
+PruneResult apply_rules(const std::vector<Backup>& all, const KeptBy& rules) {
   PruneResult out;
-  std::vector<int64_t> times;
-  for (const Backup& b : all) {
-    if (!b.problem.empty()) {
-      out.damaged.push_back(b);
-      continue;
-    }
-    out.backups.push_back({b, {}});
-    times.push_back(b.manifest.created);
-  }
-  // kept_by() treats the first of two equal times as newer, so the list is reversed.
-  const std::vector<std::vector<std::string>> kept = kept_by({times.rbegin(), times.rend()}, rules);
-  for (size_t i = 0; i < kept.size(); i++) out.backups[i].kept_by = kept[kept.size() - 1 - i];
+  std::vector<Backup> intact;
+  for (const Backup& b : all) (b.problem.empty() ? intact : out.damaged).push_back(b);
+  const std::vector<std::vector<std::string>> kept = rules(intact);
+  for (size_t i = 0; i < intact.size(); i++) out.backups.push_back({intact[i], kept[i]});
   return out;
 }
 
 // A backup that fails verification no longer counts, so the rules keep an older one, which is verified in turn.
-Result<PruneResult> plan_pruning(Store& store, std::vector<Backup> all, const Retention& rules) {
+Result<PruneResult> plan_pruning(Store& store, std::vector<Backup> all, const KeptBy& rules) {
   std::set<std::string> verified;
   for (;;) {
     PruneResult plan = apply_rules(all, rules);
@@ -152,7 +145,8 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir) {
     out.push_back(std::move(b));
   }
   std::stable_sort(out.begin(), out.end(), [](const Backup& a, const Backup& b) {
-    return std::pair(a.manifest.created, a.manifest.revision) < std::pair(b.manifest.created, b.manifest.revision);
+    const auto order = [](const Manifest& m) { return std::tuple(m.created, m.created_millis, m.revision); };
+    return order(a.manifest) < order(b.manifest);
   });
   return out;
 }
@@ -240,7 +234,18 @@ Status verify_object(Store& store, Backup& backup) {
   return {};
 }
 
-Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const Retention& rules,
+KeptBy retention_by_time(const Retention& rules) {
+  return [rules](const std::vector<Backup>& backups) {
+    // kept_by() treats the first of two equal times as newer, so the list is reversed.
+    std::vector<int64_t> times;
+    for (auto b = backups.rbegin(); b != backups.rend(); ++b) times.push_back(b->manifest.created);
+    std::vector<std::vector<std::string>> kept = kept_by(times, rules);
+    std::ranges::reverse(kept);
+    return kept;
+  };
+}
+
+Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const KeptBy& rules,
                                   int64_t now, bool dry_run) {
   const std::string own = dir + name + "/";
   // Subdirectories hold backups with other names.

@@ -21,6 +21,7 @@ struct Backup {
   Manifest manifest;
   std::string problem;               // why the backup cannot be restored; empty if no problem is known
   Reason reason = Reason::kDamaged;  // classifies `problem`; kUnsupported if a later release wrote the backup
+  int64_t stored_at = 0;             // the object's modification time
 
   bool is_damaged() const { return !problem.empty() && reason == Reason::kDamaged; }
 };
@@ -60,9 +61,12 @@ struct PruneResult {
   std::vector<Backup> damaged;         // these are never removed
   std::vector<std::string> leftovers;  // the removed objects and uploads of interrupted saves
 };
+// Returns the retention rules that keep each of these intact backups, which are sorted oldest first.
+using KeptBy = std::function<std::vector<std::vector<std::string>>(const std::vector<Backup>&)>;
+KeptBy retention_by_time(const Retention& rules);
 // Applies the retention rules to the backups named `name`, and calls remove_leftovers(). All retained backups are
 // verified before any is removed. With `dry_run`, nothing is removed.
-Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const Retention& rules,
+Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const KeptBy& rules,
                                   int64_t now, bool dry_run);
 
 }  // namespace fairlead::backup

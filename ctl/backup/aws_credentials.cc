@@ -19,6 +19,7 @@ namespace {
 
 constexpr int64_t kRenewBeforeSeconds = 300;
 constexpr int64_t kRenewIntervalSeconds = 30;  // the longest pause between renewal attempts
+constexpr int64_t kRereadSeconds = 60;         // Credentials without an expiry may be replaced in their file.
 constexpr int kRoleChainMax = 8;
 constexpr size_t kCredentialBytesMax = 1 << 20;
 constexpr std::chrono::milliseconds kCredentialDeadline{15'000};
@@ -172,8 +173,9 @@ class CredentialChain {
     ASSIGN_OR_RETURN(http::Response reply, send_request(http_, request, url_setting));
     if (reply.status == 200) return std::move(reply.body);
     const std::string code = xml_text(reply.body, "Code");
-    const bool temporary =
-        reply.status >= 500 || reply.status == 429 || code == "Throttling" || code == "IDPCommunicationError";
+    // STS also returns InvalidIdentityToken if it could not get the provider's signing keys in time.
+    const bool temporary = reply.status >= 500 || reply.status == 429 || code == "Throttling" ||
+                           code == "IDPCommunicationError" || code == "InvalidIdentityToken";
     const std::string detail = code.empty() ? reply.body : code + ": " + xml_text(reply.body, "Message");
     return failure(temporary ? Reason::kUnreachable : Reason::kAccessDenied,
                    source + " returned no credentials (HTTP status " + std::to_string(reply.status) + ", " +
@@ -203,7 +205,8 @@ bool is_container_endpoint(const std::string& url) {
 Result<Credentials> CredentialCache::get(int64_t now) {
   if (now < renew_at_) return current_;
   const Status status = renew(now).status();
-  if (!status.is_ok() && now >= current_.expires) return status;
+  const bool valid = !current_.access_key.empty() && (current_.expires == 0 || now < current_.expires);
+  if (!status.is_ok() && !valid) return status;
   return current_;
 }
 
@@ -211,13 +214,14 @@ Result<bool> CredentialCache::renew(int64_t now) {
   const auto schedule = [&] {
     const int64_t left = current_.expires - now;
     renew_at_ = now + std::max(left - kRenewBeforeSeconds, std::min(left / 2, kRenewIntervalSeconds));
+    if (current_.expires == 0 && !current_.access_key.empty()) renew_at_ = now + kRereadSeconds;
   };
   schedule();  // in case of a failure
   ASSIGN_OR_RETURN(Credentials fresh, source_());
-  const bool changed = fresh.access_key != current_.access_key || fresh.session_token != current_.session_token;
+  const bool changed = fresh.access_key != current_.access_key || fresh.secret_key != current_.secret_key ||
+                       fresh.session_token != current_.session_token;
   current_ = std::move(fresh);
   schedule();
-  if (current_.expires == 0) renew_at_ = INT64_MAX;
   return changed;
 }
 

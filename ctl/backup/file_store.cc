@@ -137,7 +137,11 @@ Result<std::vector<Object>> files_below(const std::string& dir) {
     const fs::path current = std::move(pending.front());
     pending.pop_front();
     if (!visited.insert(fs::canonical(current, error)).second) continue;
-    // Unreadable subdirectories, such as a volume's "lost+found", are skipped.
+    if (struct stat info{}; access(current.c_str(), R_OK | X_OK) != 0 && errno == EACCES) {
+      stat(current.c_str(), &info);
+      out.push_back({(current / "").lexically_normal().string().substr(1), 0, info.st_mtime, true});
+      continue;
+    }
     for (fs::directory_iterator at(current, fs::directory_options::skip_permission_denied, error), end;
          !error && at != end; at.increment(error)) {
       struct stat info{};

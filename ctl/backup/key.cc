@@ -9,6 +9,7 @@
 
 #include <array>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <optional>
 
@@ -64,6 +65,14 @@ std::string derive_key(std::string_view key, std::string_view salt, std::string_
   std::string out(kKeyBytes, '\0');
   CHECK(EVP_KDF_derive(context.get(), reinterpret_cast<unsigned char*>(out.data()), out.size(), all.data()) == 1);
   return out;
+}
+
+std::function<std::optional<Key>()> key_reader(std::string path, std::optional<Key> first) {
+  return [path = std::move(path), key = std::move(first)]() mutable {
+    if (std::error_code error; !key || !std::filesystem::is_regular_file(path, error)) return key;
+    if (Result<Key> current = read_key(path); current.is_ok()) key = *std::move(current);
+    return key;
+  };
 }
 
 }  // namespace fairlead::backup

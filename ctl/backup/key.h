@@ -1,6 +1,8 @@
 // Loads the 32-byte encryption key for backups from a file that holds it raw, in hex or in base64. Thread-safe.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,6 +22,10 @@ struct Key {
 // Both fail with kInvalidArgument if there is no valid key.
 Result<Key> parse_key(std::string_view text);
 Result<Key> read_key(const std::string& path);
+
+// Returns a function that reads the key again, for processes that outlive a rotation. It returns the last valid key if the
+// file has none, or is a pipe.
+std::function<std::optional<Key>()> key_reader(std::string path, std::optional<Key> first);
 
 // Derives 32 bytes with HKDF-SHA256 (RFC 5869).
 std::string derive_key(std::string_view key, std::string_view salt, std::string_view info);

@@ -15,7 +15,43 @@ using Json = nlohmann::ordered_json;
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
+Json ancestry_json(const state::Ancestry& ancestry) {
+  Json list = Json::array();
+  for (const state::Branch& b : ancestry)
+    list.push_back({{"timeline", hex(b.id)},
+                    {"origin", std::string(state::origin_name(b.origin))},
+                    {"branchRevision", b.branch_revision},
+                    {"startRevision", b.start_revision},
+                    {"beganMillis", b.began_ms}});
+  return list;
+}
+
+// Throws if a field is missing.
+state::Ancestry parse_ancestry(const Json& list) {
+  state::Ancestry ancestry;
+  for (const Json& b : list)
+    state::add_branch(ancestry,
+                      {std::stoull(b.at("timeline").get<std::string>(), nullptr, 16),
+                       state::parse_origin(b.at("origin").get<std::string>()), b.at("branchRevision").get<int64_t>(),
+                       b.at("startRevision").get<int64_t>(), b.at("beganMillis").get<int64_t>()});
+  return ancestry;
+}
+
 }  // namespace
+
+std::string timeline_to_json(const state::Ancestry& ancestry) {
+  return Json{{"format", kManifestFormat}, {"ancestry", ancestry_json(ancestry)}}.dump(2) + "\n";
+}
+
+Result<state::Ancestry> parse_timeline(std::string_view text) {
+  try {
+    const Json json = Json::parse(text);
+    if (json.at("format") != kManifestFormat) return failure(Reason::kUnsupported, "a later release wrote it");
+    return parse_ancestry(json.at("ancestry"));
+  } catch (const std::exception& error) {
+    return failure(Reason::kDamaged, error.what());
+  }
+}
 
 std::string compact_time(int64_t seconds) {
   std::string text = format_rfc3339({seconds});
@@ -34,6 +70,11 @@ std::string to_json(const Manifest& m) {
                {"object", {{"bytes", m.object_bytes}, {"sha256", m.object_sha256}}},
                {"compression", m.compression}};
   if (!m.encryption.empty()) json["encryption"] = {{"method", m.encryption}, {"keyID", m.key_id}};
+  if (!m.ancestry.empty())
+    json.update({{"timeline", hex(m.ancestry.back().id)},
+                 {"primary", m.primary},
+                 {"createdMillis", m.created_millis},
+                 {"ancestry", ancestry_json(m.ancestry)}});
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
@@ -56,6 +97,11 @@ Result<Manifest> parse_manifest(std::string_view text) {
     m.object_bytes = json.at("object").at("bytes").get<uint64_t>();
     m.object_sha256 = json.at("object").at("sha256").get<std::string>();
     m.compression = json.at("compression").get<std::string>();
+    if (json.contains("ancestry")) {
+      m.ancestry = parse_ancestry(json.at("ancestry"));
+      m.primary = json.at("primary").get<bool>();
+      m.created_millis = json.at("createdMillis").get<int64_t>();
+    }
     if (json.contains("encryption")) {
       m.encryption = json.at("encryption").at("method").get<std::string>();
       m.key_id = json.at("encryption").at("keyID").get<std::string>();

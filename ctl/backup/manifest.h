@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "server/state/ancestry.h"
 
 namespace fairlead::backup {
 
@@ -20,8 +21,11 @@ constexpr std::string_view kManifestSuffix = ".json";
 struct Manifest {
   std::string name;  // shared by a cluster's backups (--name)
   uint64_t cluster_id = 0;
-  int64_t revision = 0;  // the snapshot is at this revision or a slightly later one
-  int64_t created = 0;   // Unix seconds
+  int64_t revision = 0;        // the snapshot is at this revision or a slightly later one
+  int64_t created = 0;         // Unix seconds
+  int64_t created_millis = 0;  // within that second
+  state::Ancestry ancestry;    // empty for etcd, and below feature level 8
+  bool primary = true;         // the role of the cluster
   std::string server_version;
   uint64_t snapshot_bytes = 0;  // before compression and encryption
   std::string snapshot_sha256;  // hashes are in hex
@@ -35,6 +39,10 @@ struct Manifest {
 std::string to_json(const Manifest& manifest);
 // Fails with kDamaged, or with kUnsupported for a newer format.
 Result<Manifest> parse_manifest(std::string_view text);
+
+// The record of a timeline, which an archiver writes before its first base backup. Errors are those of parse_manifest().
+std::string timeline_to_json(const state::Ancestry& ancestry);
+Result<state::Ancestry> parse_timeline(std::string_view text);
 
 std::string compact_time(int64_t seconds);  // "20261220T223455Z"
 

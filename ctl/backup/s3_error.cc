@@ -32,8 +32,9 @@ bool s3_not_implemented(int status, const std::string& body) {
 }
 
 bool s3_credentials_expired(const std::string& body) {
-  // MinIO reports an expired key as unknown.
-  return one_of(xml_text(body, "Code"), {"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId"});
+  // MinIO reports an expired key as unknown. A signature fails after only the secret key was replaced.
+  return one_of(xml_text(body, "Code"), {"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId",
+                                         "SignatureDoesNotMatch"});
 }
 
 // The codes of Alibaba OSS, Tencent COS and Huawei OBS.

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/backoff.h"
 #include "base/http/client.h"
 #include "base/text.h"
 #include "ctl/backup/aws_config.h"
@@ -25,7 +26,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr int kTries = 6;
-constexpr milliseconds kFirstWait{250};  // doubles with each retry, for 8 s in total
+constexpr milliseconds kFirstWait{400}, kLongestWait{6400};  // with jitter, about 9 s in total
 constexpr milliseconds kDeadline{30'000};
 constexpr milliseconds kLongDeadline{600'000};
 constexpr std::chrono::seconds kStallTimeout{30};
@@ -40,12 +41,6 @@ void add_content_md5(http::Request& request) {
   std::array<unsigned char, 16> md5{};
   if (EVP_Q_digest(nullptr, "MD5", "-fips", request.body.data(), request.body.size(), md5.data(), nullptr) == 1)
     request.headers["content-md5"] = base64(std::string(md5.begin(), md5.end()));
-}
-
-void wait_before_try(int number) {
-  static std::mt19937 random{std::random_device{}()};
-  const milliseconds base = kFirstWait * (1 << (number - 1));
-  std::this_thread::sleep_for(base + milliseconds(random() % static_cast<uint64_t>(base.count() / 4 + 1)));
 }
 
 bool success(const http::Response& r) {
@@ -110,6 +105,7 @@ Result<bool> S3Store::adapt_to(const http::Response& reply) {
 
 Result<S3Store::Outcome> S3Store::send_with_retries(const Call& call) {
   bool retried = false;
+  Backoff backoff(kFirstWait, kLongestWait);
   for (int number = 1;; number++) {
     Result<http::Response> reply = send(call);
     const bool last = number == kTries;
@@ -124,7 +120,7 @@ Result<S3Store::Outcome> S3Store::send_with_retries(const Call& call) {
     }
     if (!error.is_ok() && (last || reason_of(error) != Reason::kUnreachable)) return error;
     retried = true;
-    wait_before_try(number);
+    std::this_thread::sleep_for(backoff.next_with_jitter(std::random_device()()));
   }
 }
 
@@ -181,6 +177,7 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   ASSIGN_OR_RETURN(const Outcome outcome,
                    send_checked({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
                                           "&prefix=" + percent_encode(prefix)}));
+  bucket_exists_ = true;
   std::vector<Object> out;
   const pugi::xml_document xml = parse_xml(outcome.reply.body);
   for (const pugi::xml_node item : xml.document_element().children("Contents"))
@@ -215,6 +212,15 @@ Result<std::optional<Object>> S3Store::find(const std::string& name) {
   ASSIGN_OR_RETURN(std::vector<Object> page, list_page(name, 1, token));
   if (page.empty() || page[0].name != name) return std::optional<Object>();
   return std::optional(std::move(page[0]));
+}
+
+// A policy that limits listings to a prefix makes S3 deny the read of a missing object. Then this lists it after all.
+Result<bool> S3Store::exists(const std::string& name) {
+  if (!bucket_exists_) return Store::exists(name);
+  ASSIGN_OR_RETURN(const Outcome outcome,
+                   send_with_retries({.name = name, .headers = {{"range", "bytes=0-0"}}, .reply_bytes = kRangeBytes}));
+  if (outcome.reply.status >= 200 && outcome.reply.status < 300) return true;
+  return error_of(outcome.reply).code() == Code::kNotFound ? false : Store::exists(name);
 }
 
 Status S3Store::get(const std::string& name, Sink& to) {
@@ -317,8 +323,8 @@ class S3Upload : public Sink {
 };
 
 Result<std::unique_ptr<Sink>> S3Store::put(const std::string& name) {
-  ASSIGN_OR_RETURN(const std::optional<Object> existing, find(name));
-  if (existing) return failure(Reason::kAlreadyExists, url(name) + " already exists. Backups are never overwritten");
+  ASSIGN_OR_RETURN(const bool taken, exists(name));
+  if (taken) return failure(Reason::kAlreadyExists, url(name) + " already exists. Backups are never overwritten");
   return std::unique_ptr<Sink>(std::make_unique<S3Upload>(*this, name));
 }
 

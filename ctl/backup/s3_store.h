@@ -37,6 +37,7 @@ class S3Store : public Store {
 
   Result<std::vector<Object>> list(const std::string& dir) override;
   Result<std::optional<Object>> find(const std::string& name) override;
+  Result<bool> exists(const std::string& name) override;
   Status get(const std::string& name, Sink& to) override;
   Result<std::unique_ptr<Sink>> put(const std::string& name) override;
   void expect_size(uint64_t bytes) override { part_bytes_ = part_bytes(bytes); }
@@ -79,6 +80,7 @@ class S3Store : public Store {
   bool warned_of_encryption_ = false;  // warned that the server did not confirm server-side encryption
   http::Client http_;
   bool supports_if_none_match_ = true;
+  bool bucket_exists_ = false;  // A listing has succeeded.
 };
 
 }  // namespace fairlead::backup

@@ -18,7 +18,8 @@ namespace fairlead::backup {
 struct Object {
   std::string name;
   uint64_t bytes = 0;
-  int64_t changed = 0;  // the modification time in Unix seconds, by the store's clock
+  int64_t changed = 0;      // the modification time in Unix seconds, by the store's clock
+  bool unreadable = false;  // This is a folder that cannot be listed. Its name ends in '/'.
 };
 
 inline std::string base_name(const std::string& name) { return name.substr(name.rfind('/') + 1); }
@@ -34,6 +35,11 @@ class Store {
   // Lists the objects with this prefix, sorted by name. `dir` is empty or ends in '/'.
   virtual Result<std::vector<Object>> list(const std::string& dir) = 0;
   virtual Result<std::optional<Object>> find(const std::string& name) = 0;
+  // Like find(), but cheaper in an object store, which charges more for listings than for reads.
+  virtual Result<bool> exists(const std::string& name) {
+    ASSIGN_OR_RETURN(const std::optional<Object> object, find(name));
+    return object.has_value();
+  }
   // Writes the object to `to`, but does not call to.finish(). Fails with kDamaged if the object changes meanwhile.
   virtual Status get(const std::string& name, Sink& to) = 0;
   // The object appears when the sink's finish() succeeds. Fails with kAlreadyExists if the name is taken. Destroying an

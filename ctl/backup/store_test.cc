@@ -210,7 +210,7 @@ TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
   const std::string unfinished = dir + "20200101T000000Z-r1.db.zst", part = dir + "a.1.part", foreign = dir + "etcd.db";
   for (const std::string& file : {unfinished, part, foreign}) std::ofstream(file) << "x";
   auto prune = [&](const Retention& rules, int64_t now, bool dry_run) {
-    return prune_backups(store(), location_.dir(), "prod", rules, now, dry_run);
+    return prune_backups(store(), location_.dir(), "prod", retention_by_time(rules), now, dry_run);
   };
 
   const size_t before = files();
@@ -240,7 +240,9 @@ TEST_F(Archive, PruningLeavesFoldersBelowAlone) {
   ASSERT_TRUE(save(kNow + 1, "x", {}, "two").is_ok());
   std::ofstream(root_ + "/all/prod/one/20200101T000000Z-r1.db.zst") << "copied without its manifest";
   const size_t before = files();
-  ASSERT_TRUE(prune_backups(store(), dir, "prod", {.last = 1}, time(nullptr) + 2 * kDaySeconds, false).is_ok());
+  ASSERT_TRUE(
+      prune_backups(store(), dir, "prod", retention_by_time({.last = 1}), time(nullptr) + 2 * kDaySeconds, false)
+          .is_ok());
   EXPECT_TRUE(std::filesystem::exists(path(*own)));
   EXPECT_EQ(files(), before);
 }

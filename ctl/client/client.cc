@@ -20,6 +20,8 @@
 #include <absl/log/globals.h>
 #endif
 
+#include "base/backoff.h"
+#include "base/proto_message.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "base/x509/x509.h"
@@ -153,7 +155,19 @@ bool is_connection_failure(const grpc::Status& status) {
 
 bool is_learner_error(const grpc::Status& status) { return is_etcd_error(status, "rpc not supported for learner"); }
 
-bool is_role_error(const grpc::Status& status) { return status.error_message().starts_with("fairlead: this cluster "); }
+// The reason is in the google.rpc.ErrorInfo of the status. Older servers and proxies send only the text.
+bool is_role_error(const grpc::Status& status) {
+  const std::string details = status.error_details();
+  if (details.empty()) return status.error_message().starts_with("fairlead: this cluster ");
+  const ProtoMessage any(ProtoMessage(details).bytes(3)), info(any.bytes(2));
+  return info.bytes(2) == "fairlead" && info.bytes(1).starts_with("ROLE_");
+}
+
+// Older etcd releases do not translate the auth errors of the Maintenance service.
+bool is_access_error(const grpc::Status& status) {
+  return status.error_message().starts_with("auth: ") || is_token_error(status) ||
+         is_etcd_error(status, "user name not found") || is_etcd_error(status, "permission denied");
+}
 
 // The token has expired, permissions have changed, or authentication was enabled. The reason for a canceled watch has
 // the same texts after a prefix.
@@ -253,7 +267,12 @@ ClientOptions client_options(Context& context) {
   return options;
 }
 
-Client::Client(ClientOptions options) : options_(std::move(options)), avoided_until_(options_.endpoints.size()) {
+Client::Client(ClientOptions options, Unconnected)
+    : options_(std::move(options)), avoided_until_(options_.endpoints.size()), token_(options_.token) {
+  if (!options_.user.empty()) add_login(options_.user, options_.password);
+}
+
+Client::Client(ClientOptions options) : Client(std::move(options), Unconnected()) {
   if (options_.endpoints.empty()) {
     explain_error([] { return kEndpointForm; });
     fail(kExitBadArgs, "etcdclient: no available endpoints");
@@ -426,7 +445,8 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
   const Deadline until = policy.until;
   const bool endless = until == Deadline::max(), fail_over = policy.fail_over && channels_.size() > 1;
   const auto patience = after(options_.dial_timeout_nanos);  // of a call without an end, before it says why it waits
-  auto attempt_limit = std::min(kFirstAttemptMax, (until - Clock::now()) / 5);
+  Backoff attempt_limit(std::min(kFirstAttemptMax, (until - Clock::now()) / 5), kAttemptMax);
+  attempt_limit.next();
   bool renewed = false;
   std::set<int> learners;
   while (true) {
@@ -443,7 +463,7 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
       prepare(context, false);
     else
       context.AddMetadata("client-api-version", kClientApiVersion);
-    context.set_deadline(wall_time(fail_over ? std::min(until, Clock::now() + attempt_limit) : until));
+    context.set_deadline(wall_time(fail_over ? std::min(until, Clock::now() + attempt_limit.last()) : until));
     grpc::Status status = call(channel, &context);
     // An etcd member rejects a token until it has applied the login, so the next call goes to the token's issuer.
     if (status.ok() && !policy.with_token) next_ = static_cast<size_t>(at);
@@ -460,7 +480,7 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
       if (learners.size() == channels_.size()) return status;
       avoid(channel);
     } else if (fail_over && status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
-      attempt_limit = std::min(2 * attempt_limit, kAttemptMax);  // the whole cluster may be slow
+      attempt_limit.next();  // the whole cluster may be slow
       avoid(channel);
     } else if (status.error_code() != grpc::StatusCode::UNAVAILABLE ||
                (!policy.idempotent && !never_sent(status, context, endpoint))) {
@@ -473,29 +493,86 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
 
 std::string Client::token() const {
   const std::lock_guard guard(token_mutex_);
-  return options_.token.empty() ? token_ : options_.token;
+  return token_;
+}
+
+void Client::set_token(const std::string& token) {
+  const std::lock_guard guard(token_mutex_);
+  token_ = token;
 }
 
 bool Client::needs_new_token(const grpc::Status& status) const {
   return !options_.user.empty() && is_token_error(status);
 }
 
-grpc::Status Client::authenticate(Deadline until) {
+// The token is empty if authentication is disabled.
+grpc::Status Client::log_in(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
+                            std::string* token) {
   pb::AuthenticateRequest request;
-  request.set_name(options_.user);
-  request.set_password(options_.password);
+  if (has_login()) {
+    const auto& [user, password] = logins_[login_ % logins_.size()];
+    request.set_name(user);
+    request.set_password(password);
+  }
   pb::AuthenticateResponse reply;
-  const Attempt login = [&](const auto& channel, auto* context) {
-    return pb::Auth::NewStub(channel)->Authenticate(context, request, &reply);
-  };
+  const grpc::Status status = pb::Auth::NewStub(channel)->Authenticate(context, request, &reply);
+  if (!status.ok() && !is_etcd_error(status, "authentication is not enabled")) return status;
+  set_token(reply.token());
+  if (token != nullptr) *token = reply.token();
+  return {};
+}
+
+grpc::Status Client::authenticate(Deadline until) {
+  const Attempt login = [&](const auto& channel, auto* context) { return log_in(channel, context, nullptr); };
   // The first login uses a new connection, and may take long if the password hash is expensive.
   const Policy policy{.until = until, .fail_over = !token().empty(), .with_token = false};
   const std::optional<grpc::Status> status = call_endpoints(login, policy);
-  if (!status) return no_connection();
-  if (!status->ok() && !is_etcd_error(*status, "authentication is not enabled")) return *status;
-  const std::lock_guard guard(token_mutex_);
-  token_ = reply.token();
-  return {};
+  return status ? *status : no_connection();
+}
+
+void Client::add_login(const std::string& user, const std::string& password) { logins_.emplace_back(user, password); }
+
+std::shared_ptr<grpc::Channel> Client::member_channel(const std::string& endpoint) {
+  const std::lock_guard guard(members_mutex_);
+  std::shared_ptr<grpc::Channel>& channel = member_channels_[endpoint];
+  if (!channel) channel = open_channel(options_, endpoint, true);
+  return channel;
+}
+
+void Client::disconnect(const std::string& endpoint) {
+  const std::lock_guard guard(members_mutex_);
+  member_channels_.erase(endpoint);
+}
+
+grpc::Status Client::log_in_at(const std::string& endpoint, std::string* token) {
+  grpc::ClientContext context;
+  context.AddMetadata("hasleader", "true");
+  const int64_t timeout = options_.command_timeout_nanos;
+  context.set_deadline(wall_time(after(timeout > 0 ? timeout : ClientOptions().command_timeout_nanos)));
+  return log_in(member_channel(endpoint), &context, token);
+}
+
+grpc::Status Client::call_member(const std::string& endpoint, const MemberCall& how, const Attempt& call) {
+  std::string own_token = token();
+  const auto send = [&] {
+    grpc::ClientContext context;
+    if (how.needs_leader) context.AddMetadata("hasleader", "true");
+    if (!own_token.empty()) context.AddMetadata("token", own_token);
+    context.set_deadline(wall_time(after(how.timeout.count())));
+    return call(member_channel(endpoint), &context);
+  };
+  const auto rejected = [&](const grpc::Status& status) {
+    if (!how.needs_root) return !own_token.empty() && is_token_error(status);
+    return is_access_error(status) || status.error_message().starts_with("etcdserver: authentication failed");
+  };
+  grpc::Status status = send();
+  // Each login gets two attempts, because a change of users may invalidate a new token.
+  for (size_t i = 0; rejected(status) && i < 2 * logins_.size(); ++i) {
+    if (i > 0) ++login_;
+    status = log_in_at(endpoint, &own_token);
+    if (status.ok()) status = send();
+  }
+  return status;
 }
 
 Client make_client(Context& context) { return Client(client_options(context)); }

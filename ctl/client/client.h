@@ -13,6 +13,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -70,6 +71,7 @@ bool is_connection_failure(const grpc::Status& status);
 bool is_learner_error(const grpc::Status& status);
 bool is_role_error(const grpc::Status& status);   // The cluster is a standby or demoted, and did not apply the request.
 bool is_token_error(const grpc::Status& status);  // A new login may help.
+bool is_access_error(const grpc::Status& status);  // A new login, or one as another user, may help.
 bool is_transient(const grpc::Status& status);    // a timeout, or an unavailable member
 
 // A channel to one endpoint, with TLS as the options and the endpoint's scheme say. With `own_connection` it shares no
@@ -82,6 +84,8 @@ bool never_sent(const grpc::Status& status, const grpc::ClientContext& context, 
 class Client {
  public:
   explicit Client(ClientOptions options);  // logs in where there is a user; ends the program if that fails
+  struct Unconnected {};
+  Client(ClientOptions options, Unconnected);  // only for call_member(); it neither connects nor logs in yet
 
   const ClientOptions& options() const { return options_; }
   const std::vector<std::string>& endpoints() const { return options_.endpoints; }
@@ -110,6 +114,21 @@ class Client {
   // For some seconds, other endpoints are preferred to this one.
   void avoid(const std::shared_ptr<grpc::Channel>& channel);
 
+  // Calls one member, and fails at once if it cannot connect. If the member rejects the token, the client logs in there and
+  // repeats the call, because an etcd member accepts a token only once it has applied the login.
+  struct MemberCall {
+    std::chrono::nanoseconds timeout;
+    bool needs_leader = true;  // A member without a leader fails the call, instead of waiting for one.
+    bool needs_root = false;   // The client also logs in if it has no token yet, or lacks a permission.
+  };
+  grpc::Status call_member(const std::string& endpoint, const MemberCall& how, const Attempt& call);
+  grpc::Status log_in_at(const std::string& endpoint, std::string* token = nullptr);
+  std::shared_ptr<grpc::Channel> member_channel(const std::string& endpoint);
+  void disconnect(const std::string& endpoint);
+  void add_login(const std::string& user, const std::string& password);  // is tried if the others are rejected
+  bool has_login() const { return !logins_.empty(); }
+  void set_token(const std::string& token);
+
   // For streams: a connected channel, or null after both timeouts; and a context with the token.
   std::shared_ptr<grpc::Channel> connected_channel();
   void prepare(grpc::ClientContext& context, bool timed, bool require_leader = false);
@@ -133,6 +152,7 @@ class Client {
   grpc::Status attempt(const Attempt& call, bool idempotent, bool timed);
   // Which endpoint's turn it is, of those that are connected or connect in time; -1 where none does.
   int connected(Deadline until);
+  grpc::Status log_in(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context, std::string* token);
   void note_unknown_outcome(const grpc::Status& status, const std::string& endpoint);
   ClientOptions asked() const;  // to ask these endpoints again, as the same user
 
@@ -142,6 +162,10 @@ class Client {
   std::vector<std::atomic<Deadline>> avoided_until_;  // by channel
   mutable std::mutex token_mutex_;
   std::string token_;
+  std::vector<std::pair<std::string, std::string>> logins_;  // users and passwords
+  std::atomic<size_t> login_{0};                             // the one that is in use
+  std::mutex members_mutex_;
+  std::map<std::string, std::shared_ptr<grpc::Channel>> member_channels_;
   std::atomic<bool> explained_{false};  // the wait
 };
 

@@ -5,6 +5,8 @@
 #include <thread>
 #include <utility>
 
+#include "base/backoff.h"
+
 namespace fairlead::ctl {
 namespace {
 
@@ -161,8 +163,9 @@ void WatchStream::send_progress_request() {
 void WatchStream::poll_progress(const std::stop_token& stop) {
   std::condition_variable_any timer;
   std::unique_lock guard(mutex_);
-  for (auto pause = kProgressInterval; !timer.wait_for(guard, stop, pause, [&] { return stop.stop_requested(); });) {
-    pause = std::exchange(progress_received_, false) ? kProgressInterval : std::min(2 * pause, kProgressIntervalMax);
+  Backoff backoff(kProgressInterval, kProgressIntervalMax);
+  while (!timer.wait_for(guard, stop, backoff.next(), [&] { return stop.stop_requested(); })) {
+    if (std::exchange(progress_received_, false)) backoff.reset();
     send_progress_request();
   }
 }

@@ -13,6 +13,7 @@
 #include "ctl/client/address.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/outage.h"
+#include "proto/replication.grpc.pb.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -42,7 +43,7 @@ void for_all_at_once(std::vector<T>& items, F&& f) {
 class Surveyor {
  public:
   Surveyor(const ClientOptions& options, const SurveyOptions& what, std::string& token)
-      : options_(options), what_(what), token_(token) {}
+      : options_(options), what_(what), token_(token), client_(options, Client::Unconnected()) {}
 
   Survey run() {
     std::vector<MemberView> given;
@@ -57,39 +58,19 @@ class Surveyor {
     assign(given);
     for_all_at_once(survey_.members, [&](MemberView& v) { ask_more(v); });
     if (what_.metrics) read_metrics();
+    token_ = client_.token();
     return std::move(survey_);
   }
 
  private:
-  // If the member rejects the token, logs in at that member and repeats the call once. The token may have expired, and
-  // an etcd member does not accept it until it has applied the login.
   template <typename Service, typename Request, typename Reply>
   grpc::Status ask(const std::string& endpoint,
                    grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
                    const Request& request, Reply* reply, int64_t nanos_max) {
-    std::string token = current_token();
-    grpc::Status status = send<Service>(endpoint, method, request, reply, nanos_max, token);
-    if (token.empty() || options_.user.empty() || !is_token_error(status)) return status;
-    status = log_in(endpoint, token);
-    return status.ok() ? send<Service>(endpoint, method, request, reply, nanos_max, token) : status;
-  }
-  template <typename Service, typename Request, typename Reply>
-  grpc::Status send(const std::string& endpoint,
-                    grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
-                    const Request& request, Reply* reply, int64_t nanos_max, const std::string& token) {
-    grpc::ClientContext context;
-    // Then a member that knows no leader says so at once, instead of waiting for one until the deadline.
-    if (needs_leader(request)) context.AddMetadata("hasleader", "true");
-    // Fails at once where nothing listens, and says why; waits where nothing answers.
-    context.set_deadline(std::chrono::system_clock::now() + std::chrono::nanoseconds(nanos_max));
-    if (!token.empty()) context.AddMetadata("token", token);
-    return (*Service::NewStub(channel_to(endpoint)).*method)(&context, request, reply);
-  }
-  std::shared_ptr<grpc::Channel> channel_to(const std::string& endpoint) {
-    std::lock_guard lock(mutex_);
-    std::shared_ptr<grpc::Channel>& channel = channels_[endpoint];
-    if (!channel) channel = open_channel(options_, endpoint);
-    return channel;
+    return client_.call_member(endpoint, {std::chrono::nanoseconds(nanos_max), needs_leader(request)},
+                               [&](const auto& channel, auto* context) {
+                                 return (*Service::NewStub(channel).*method)(context, request, reply);
+                               });
   }
   static bool needs_leader(const google::protobuf::Message&) { return true; }
   static bool needs_leader(const pb::StatusRequest&) { return false; }
@@ -97,7 +78,7 @@ class Surveyor {
 
   bool connects(const std::string& endpoint) {
     const auto until = std::chrono::system_clock::now() + std::chrono::nanoseconds(short_nanos());
-    std::shared_ptr<grpc::Channel> channel = channel_to(endpoint);
+    std::shared_ptr<grpc::Channel> channel = client_.member_channel(endpoint);
     while (true) {
       grpc_connectivity_state state = channel->GetState(true);
       if (state == GRPC_CHANNEL_READY) return true;
@@ -111,33 +92,26 @@ class Surveyor {
 
   // At the first endpoint that answers. Where none does the survey shows as much.
   void log_in_somewhere() {
-    if (!options_.token.empty()) token_ = options_.token;
-    if (options_.user.empty() || !token_.empty()) return;
+    if (options_.token.empty()) client_.set_token(token_);
+    if (options_.user.empty() || !client_.token().empty()) return;
     std::vector<std::pair<std::string, bool>> tried;
     for (const std::string& endpoint : options_.endpoints) tried.emplace_back(endpoint, false);
     for_all_at_once(tried, [&](auto& one) { one.second = connects(one.first); });
     for (const auto& [endpoint, connected] : tried) {
       if (!connected) continue;
-      if (std::string token; log_in(endpoint, token).ok()) return;
+      if (client_.log_in_at(endpoint).ok()) return;
     }
   }
 
-  // Sets `token`, which later calls use too. It is empty if authentication is disabled.
-  grpc::Status log_in(const std::string& endpoint, std::string& token) {
-    pb::AuthenticateRequest request;
-    request.set_name(options_.user);
-    request.set_password(options_.password);
-    pb::AuthenticateResponse reply;
-    grpc::Status status = send<pb::Auth>(endpoint, &pb::Auth::Stub::Authenticate, request, &reply, long_nanos(), "");
-    if (!status.ok() && !is_etcd_error(status, "authentication is not enabled")) return status;
-    const std::lock_guard lock(mutex_);
-    token_ = token = reply.token();
-    return {};
-  }
-
-  std::string current_token() {
-    const std::lock_guard lock(mutex_);
-    return token_;
+  // Members that were restored without membership flags are separate clusters with equal IDs, but not equal timelines.
+  bool are_separate_clusters(const std::string& first, const std::string& second) {
+    using fairleadpb::Replication;
+    fairleadpb::ReplicationStatusRequest request;
+    request.set_serializable(true);
+    fairleadpb::ReplicationStatus a, b;
+    return ask<Replication>(first, &Replication::Stub::Status, request, &a, short_nanos()).ok() &&
+           ask<Replication>(second, &Replication::Stub::Status, request, &b, short_nanos()).ok() &&
+           !a.ancestry().empty() && !b.ancestry().empty() && a.ancestry().rbegin()->id() != b.ancestry().rbegin()->id();
   }
 
   void ask_status(MemberView& v, const std::string& endpoint) {
@@ -200,6 +174,9 @@ class Surveyor {
         v.listed = true;
         v.member = place->member;
         *place = std::move(v);
+      } else if (place && v.answers && are_separate_clusters(place->endpoint, v.endpoint)) {
+        v.same_ids_as = place->endpoint;
+        survey_.strangers.push_back(std::move(v));
       } else if (!place && !survey_.have_list && v.answers && v.status.header().cluster_id() == survey_.cluster_id) {
         survey_.members.push_back(std::move(v));
       } else if (!place) {
@@ -319,8 +296,8 @@ class Surveyor {
   const ClientOptions& options_;
   const SurveyOptions& what_;
   std::string& token_;
-  std::mutex mutex_;  // Guards the token, the channels and the survey's alarms.
-  std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
+  Client client_;
+  std::mutex mutex_;  // Guards the survey's alarms.
   Survey survey_;
 };
 

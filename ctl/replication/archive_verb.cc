@@ -4,9 +4,10 @@
 
 #include "base/text.h"
 #include "base/time.h"
-#include "ctl/archive/archiver.h"
 #include "ctl/cli/result_file.h"
+#include "ctl/replication/archive/archiver.h"
 #include "ctl/replication/process.h"
+#include "ctl/replication/sources/any_source.h"
 #include "ctl/replication/verbs.h"
 #include "ctl/snapshot/backups.h"
 #include "ctl/snapshot/local.h"
@@ -28,6 +29,8 @@ std::string archive_metrics(archive::Session& session, const archive::Archiver::
   add("fairlead_archive_last_timestamp_seconds", "The last recoverable time, or 0.", r.last_ms / 1000);
   add("fairlead_archive_last_gap_timestamp_seconds", "When the newest gap ended or damage was found, or 0.",
       r.last_gap_ms / 1000);
+  add("fairlead_archive_other_histories", "Current timelines in the archive that are not the source's.",
+      r.other_histories);
   add("fairlead_archive_stored_bytes", "The size of the archive.", r.bytes);
   add("fairlead_archive_queued_bytes", "Changes that wait for their upload.", session.queued_bytes.load());
   add("fairlead_archive_errors_total", "Failed attempts to read the source or use the store.", session.errors.load());
@@ -43,6 +46,7 @@ std::string archive_status(archive::Session& session, const archive::Archiver::R
   if (r.last_ms != 0)
     status.update({{"firstRecoverableTime", format_rfc3339({(r.first_ms + 999) / 1000})},
                    {"lastRecoverableTime", format_rfc3339({r.last_ms / 1000})}});
+  if (r.other_histories != 0) status["otherHistories"] = r.other_histories;
   if (r.last_gap_ms != 0) status["lastGapTime"] = format_rfc3339({r.last_gap_ms / 1000});
   return status.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
@@ -93,22 +97,28 @@ void archive_changes(Context& c) {
   archive::Session session{process, interrupted, unix_ms};
   session.upload_interval_ms = ms("upload-interval", 100);
   archive::Archiver::Options settings{"", ms("base-interval", 1000), ms("recovery-window", 1000)};
-  session.key = encryption_key(c);
+  if (c.on("unencrypted") && c.given("encryption-key-file"))
+    fail(kExitBadArgs, "--unencrypted and --encryption-key-file are mutually exclusive");
+  settings.read_key = backup::key_reader(c.text("encryption-key-file"), encryption_key(c));
+  settings.unencrypted = c.on("unencrypted");
+  const backup::Location location = open_location(c, c.text("to"));
+  const std::string name = c.given("name") ? c.text("name") : default_archive_name(process, options);
   session.open_store = [&] { return open_location(c, c.text("to")).store; };
   session.open_source = [&] {
     struct Owner {
-      Owner(Process& env, const ClientOptions& client, bool drop_v2)
-          : connection("source", client), source(env, connection, {drop_v2, nullptr}) {}
+      Owner(Process& env, const ClientOptions& client, const AnySource::Options& how)
+          : connection("source", client), source(env, connection, how) {}
       GrpcConnection connection;
       AnySource source;
     };
-    const auto owner = std::make_shared<Owner>(process, options, c.on("drop-v2"));
+    const auto owner =
+        std::make_shared<Owner>(process, options, AnySource::Options{c.on("drop-v2"), "archive " + name});
     return std::shared_ptr<replicator::Source>(owner, &owner->source);
   };
-  const backup::Location location = open_location(c, c.text("to"));
-  const std::string root = location.dir() + (c.given("name") ? c.text("name") : default_archive_name(process, options));
+  const std::string root = location.dir() + name;
   settings.root = root + "/";
   archive::Archiver archiver(session, settings);
+  if (!c.text("listen-metrics").empty()) archiver.read_lag();
   catch_signals();
   const std::string address = c.text("listen-metrics"), url = location.store->url(root);
   if (const Status status = address.empty() ? archiver.run() : run_with_metrics(address, session, archiver, url);
@@ -129,6 +139,7 @@ void add_archive_verb(Command& snapshot) {
       .flag(Kind::kDuration, "recovery-window", "0s",
             "remove what a restore to this long ago does not need (default: keep everything)")
       .flag(Kind::kString, "listen-metrics", "", "serve /metrics and /status on this [HOST]:PORT")
+      .flag(Kind::kBool, "unencrypted", "false", "continue an encrypted archive without encryption")
       .flag(Kind::kBool, "drop-v2", "false", "accept an etcd with v2 keys, which are not archived")
       .exact_arguments(0);
 }

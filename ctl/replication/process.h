@@ -1,5 +1,7 @@
-// What the long-running commands share: signals, the clock, the log, and a source of either kind.
+// What the long-running commands share: signals, the clock, threads and the log.
 #pragma once
+
+#include <malloc.h>
 
 #include <atomic>
 #include <chrono>
@@ -8,8 +10,7 @@
 #include <thread>
 
 #include "base/time.h"
-#include "ctl/replication/etcd_source.h"
-#include "proto/fairlead.pb.h"
+#include "ctl/replication/stream/threads.h"
 
 namespace fairlead::ctl {
 
@@ -33,8 +34,15 @@ int64_t clock_ms() {
 
 inline int64_t unix_ms() { return clock_ms<std::chrono::system_clock>(); }
 
-class Process final : public replicator::Environment {
+class Process final : public replicator::ThreadEnvironment {
  public:
+  // By default glibc raises these limits to the largest block that was freed, and then keeps that much for each thread.
+  Process() {
+    constexpr int kLargeBlockBytes = 1 << 20;
+    mallopt(M_MMAP_THRESHOLD, kLargeBlockBytes);
+    mallopt(M_TRIM_THRESHOLD, 4 * kLargeBlockBytes);
+  }
+  void release_memory() override { malloc_trim(0); }
   int64_t now_ms() override { return clock_ms<std::chrono::steady_clock>(); }
   Status sleep(int64_t ms) override {
     if (!interrupted) std::this_thread::sleep_for(std::chrono::milliseconds(ms));
@@ -47,48 +55,6 @@ class Process final : public replicator::Environment {
   void log(const std::string& message) override {
     fprintf(stderr, "%s %s\n", format_rfc3339(Timestamp::from_ms(unix_ms())).c_str(), message.c_str());
   }
-};
-
-// Finds out at the first contact whether the source is Fairlead or etcd.
-class AnySource final : public replicator::Source {
- public:
-  AnySource(Process& process, GrpcConnection& connection, EtcdSource::Options options)
-      : connection_(connection), fairlead_(process, connection), etcd_(process, connection, std::move(options)) {}
-
-  Result<replicator::ClusterStatus> status() override {
-    if (detected_) return source_->status();
-    const Status probe =
-        connection_.call<fairleadpb::WriteProbeResponse>("/fairleadpb.Probe/Write", fairleadpb::WriteProbeRequest())
-            .status();
-    if (probe.is_ok())
-      source_ = &fairlead_;
-    else
-      RETURN_IF_ERROR(probe.code() == Code::kUnimplemented ? etcd_.check_v2() : probe);
-    detected_ = true;
-    return source_->status();
-  }
-  Result<int64_t> compare_keys(replicator::Connection& target) override {
-    if (!detected_) RETURN_IF_ERROR(status().status());
-    return source_->compare_keys(target);
-  }
-  Result<replicator::ClusterStatus> change_role(const replicator::RoleRequest& request) override {
-    return source_->change_role(request);
-  }
-  Status stream(const replicator::ClusterStatus& source, const replicator::ClusterStatus& target, int64_t from,
-                const replicator::Consumer& consumer) override {
-    return source_->stream(source, target, from, consumer);
-  }
-  Status compare(replicator::Connection& target, int64_t hashed) override { return source_->compare(target, hashed); }
-  bool isolated() override { return source_->isolated(); }
-  bool stopped() override { return source_->stopped(); }
-  bool is_etcd() const { return source_ == &etcd_; }
-
- private:
-  GrpcConnection& connection_;
-  replicator::FairleadSource fairlead_;
-  EtcdSource etcd_;
-  replicator::Source* source_ = &etcd_;  // Only a switchover from etcd can finish without reaching its source.
-  bool detected_ = false;
 };
 
 }  // namespace fairlead::ctl

@@ -3,19 +3,26 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <nlohmann/json.hpp>
 #include <thread>
 
+#include "base/backoff.h"
+#include "base/join.h"
 #include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
-#include "ctl/archive/follower.h"
 #include "ctl/cli/input.h"
+#include "ctl/cli/print.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
+#include "ctl/client/changes.h"
+#include "ctl/replication/archive/follower.h"
 #include "ctl/replication/process.h"
+#include "ctl/replication/sources/any_source.h"
+#include "ctl/replication/standby/promotion.h"
+#include "ctl/replication/standby/switchover.h"
 #include "ctl/snapshot/archives.h"
-#include "server/replicator/promotion.h"
-#include "server/replicator/switchover.h"
+#include "server/state/feature_level.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -56,10 +63,10 @@ ClientOptions side_options(Context& c, const std::string& side) {
 }
 
 struct Clusters {
-  Clusters(Context& c, EtcdSource::Options etcd)
+  Clusters(Context& c, const AnySource::Options& options)
       : from("source", side_options(c, "from")),
         to("target", side_options(c, "to"), from.options()),
-        source(process, from, std::move(etcd)) {}
+        source(process, from, options) {}
   Process process;
   GrpcConnection from, to;
   AnySource source;
@@ -71,18 +78,20 @@ void verify_periodically(const ClientOptions& from, const ClientOptions& to, std
   constexpr std::chrono::nanoseconds kFirstRetry = std::chrono::seconds(2);
   Process process;
   GrpcConnection connection("source", from), target("target", to, from);
-  AnySource source(process, connection, {true, nullptr});
+  AnySource source(process, connection, {.drop_v2 = true});
   int mismatches = 0;
-  for (auto pause = std::min(kFirstRetry, interval);;) {
+  Backoff backoff(kFirstRetry, interval);
+  for (auto pause = backoff.next();;) {
     std::this_thread::sleep_for(pause);
     const Result<int64_t> revision = source.compare_keys(target);
-    pause = revision.is_ok() ? interval : std::min(2 * pause, interval);
+    pause = revision.is_ok() ? interval : backoff.next();
     if (revision.is_ok()) {
       mismatches = 0;
       process.log("the hashes of the source and the target match at revision " + std::to_string(*revision));
     } else if (revision.code() == Code::kDataLoss) {
       if (++mismatches == kMismatchesMax) must(revision.status());
-      pause = std::min(kFirstRetry, interval);
+      backoff.reset();
+      pause = backoff.next();
     } else if (pause == interval) {
       process.log("warning: cannot compare the hashes: " + std::string(revision.status().message()));
     }
@@ -93,11 +102,13 @@ void replicate_archive(Context& c) {
   Process process;
   reject_empty(c, "from-archive");
   const backup::Location location = open_location(c, c.text("from-archive"));
-  archive::ArchiveSource source(process, *location.store,
-                                {location.dir(), c.text("backup-name"), encryption_key(c), unix_ms});
+  archive::ArchiveSource source(
+      process, *location.store,
+      {location.dir(), c.text("backup-name"), backup::key_reader(c.text("encryption-key-file"), encryption_key(c)),
+       unix_ms, goal_of(c).timeline});
   GrpcConnection target("target", side_options(c, "to"));
   catch_signals();
-  const Status status = replicator::Replicator(process, source, target, target.options().user).run();
+  const Status status = replicator::Replicator(process, source, target, {target.options().user}).run();
   if (status.code() != Code::kCancelled) must(status);
 }
 
@@ -106,9 +117,28 @@ void check_source_flags(const Context& c) {
   for (const Flag& flag : c.command().own_flags()) {
     const std::string& name = flag.name;
     if (!flag.changed || name.starts_with("to") || name == "from-archive" || name == "result-file") continue;
-    if (from_archive != (name.starts_with("s3-") || name == "encryption-key-file" || name == "backup-name"))
+    if (from_archive !=
+        (name.starts_with("s3-") || name == "encryption-key-file" || name == "backup-name" || name == "timeline"))
       fail(kExitBadArgs, "--" + name + (from_archive ? " cannot be used with" : " needs") + " --from-archive");
   }
+}
+
+// An endpoint's URL may have a password, which is not used and must not be shown.
+std::string addresses_of(const ClientOptions& cluster) {
+  std::vector<std::string> addresses;
+  addresses.reserve(cluster.endpoints.size());
+  for (const std::string& endpoint : cluster.endpoints) {
+    const size_t scheme = endpoint.find("://"), at = endpoint.rfind('@');
+    const bool has_login = scheme != std::string::npos && at != std::string::npos && !endpoint.starts_with("unix");
+    addresses.push_back(has_login ? endpoint.substr(0, scheme + 3) + endpoint.substr(at + 1) : endpoint);
+  }
+  return join(addresses, ",");
+}
+
+std::string fence_command(const std::string& old_primary, const ClientOptions& promoted) {
+  const bool has_more_flags = promoted.tls.given() || !promoted.user.empty();
+  return "fairleadctl replicate --fence-only --from " + old_primary + " --to " + shell_quote(addresses_of(promoted)) +
+         (has_more_flags ? " (with the TLS and user flags of both clusters)" : "");
 }
 
 void replicate(Context& c) {
@@ -118,15 +148,20 @@ void replicate(Context& c) {
   if (c.given("from-archive")) return replicate_archive(c);
   const std::chrono::nanoseconds interval(c.nanos("verify-interval"));
   if (interval.count() < 0) fail(kExitBadArgs, "--verify-interval must not be negative");
-  Clusters clusters(c, {c.on("drop-v2"), nullptr});
+  std::string reader = "standby";
+  if (const std::vector<std::string> target = c.list("to"); !target.empty())
+    reader += " " + parse_address(std::string(trimmed(target.front())), false).text();
+  Clusters clusters(c, {c.on("drop-v2"), reader});
   const ClientOptions &from = clusters.from.options(), &to = clusters.to.options();
-  if (c.on("fence-only")) return must(replicator::Replicator(clusters.process, clusters.source, clusters.to).fence());
+  const bool has_source_login = !from.user.empty() || !to.token.empty();
+  replicator::Replicator replicator(
+      clusters.process, clusters.source, clusters.to,
+      {has_source_login ? std::nullopt : std::optional(to.user), fence_command(shell_quote(addresses_of(from)), to),
+       fence_command(shell_quote(addresses_of(to)), from)});
+  if (c.on("fence-only")) return must(replicator.fence());
   if (interval.count() > 0) std::thread(verify_periodically, from, to, interval).detach();
   catch_signals();
-  const bool has_source_login = !from.user.empty() || !to.token.empty();
-  const Status status = replicator::Replicator(clusters.process, clusters.source, clusters.to,
-                                               has_source_login ? std::nullopt : std::optional(to.user))
-                            .run();
+  const Status status = replicator.run();
   if (status.code() != Code::kCancelled) must(status);
 }
 
@@ -143,14 +178,40 @@ std::function<bool()> isolation_typed(bool confirmed) {
   };
 }
 
-void print_primary(replicator::Connection& cluster, const char* prefix) {
-  const Result<ClusterStatus> status = replicator::status_of(cluster);
-  printf("%s the primary", prefix);
-  if (status.is_ok())
-    printf(", at revision %s of timeline %s", std::to_string(status->revision()).c_str(),
-           hex(replicator::timeline_of(*status)).c_str());
-  puts(".");
-}
+// With `-w json`, standard output has only the result, and the text for people goes to standard error.
+class Output {
+ public:
+  explicit Output(Context& c) : json_(Printer(c).format() == Format::kJson) {
+    if (const Format format = Printer(c).format(); !json_ && format != Format::kSimple)
+      fputs("Warning: this command supports only the output formats simple and json\n", stderr);
+  }
+
+  void line(const std::string& text) const {
+    fprintf(json_ ? stderr : stdout, "%s\n", text.c_str());
+    flush_output();
+  }
+  void result(const char* outcome, const Result<ClusterStatus>& status) const {
+    if (!json_) return;
+    nlohmann::ordered_json json = {{"outcome", outcome}};
+    if (status.is_ok())
+      json.update({{"revision", status->revision()}, {"timeline", hex(replicator::timeline_of(*status))}});
+    puts(json.dump().c_str());
+  }
+  void primary(replicator::Connection& cluster, const std::string& subject, bool promoted) const {
+    const Result<ClusterStatus> status = replicator::status_of(cluster);
+    const bool drill = status.is_ok() && replicator::is_drill(*status);
+    std::string text =
+        subject + (promoted ? " is now " : " is already ") + (drill ? "a primary for a drill" : "the primary");
+    if (status.is_ok())
+      text += ", at revision " + std::to_string(status->revision()) + " of timeline " +
+              hex(replicator::timeline_of(*status));
+    line(text + ".");
+    result(promoted ? "promoted" : "unchanged", status);
+  }
+
+ private:
+  const bool json_;
+};
 
 int64_t command_timeout_ms(Context& c) { return c.nanos("command-timeout") / kNanosPerMs; }
 
@@ -179,7 +240,9 @@ void abort_switchover(Context& c, Clusters& clusters, replicator::Switchover& st
         "data.\n",
         stderr);
   }
-  puts("No switchover is in progress now. The source accepts writes.");
+  const Output output(c);
+  output.line("No switchover is in progress now. The source accepts writes.");
+  output.result("aborted", clusters.source.status());
 }
 
 [[noreturn]] void fail_switchover(Context& c, Clusters& clusters, replicator::Switchover& steps, const Status& cause) {
@@ -194,6 +257,19 @@ void abort_switchover(Context& c, Clusters& clusters, replicator::Switchover& st
   fail(cause.code() == Code::kCancelled ? kExitInterrupted : kExitError, std::string(cause.message()) + "\n" + outcome);
 }
 
+// A fenced etcd takes no writes until it is known to have stopped, so what prevents that must be found beforehand.
+void describe_stop_of_etcd(Context& c, replicator::Source& etcd, const Output& output) {
+  const replicator::Answer detectable = etcd.watch_members();
+  if (detectable.is_yes())
+    return output.line("The promotion waits until these members have stopped: " + detectable.detail + ".");
+  const std::string problem =
+      "the switchover cannot tell when etcd has stopped, because " + detectable.detail +
+      ". Once the source is fenced, cut off etcd's clients, and then type 'isolated' or run the "
+      "command again with --source-isolated";
+  if (c.on("dry-run")) fail(kExitError, problem + ". This was a dry run; nothing was changed");
+  fprintf(stderr, "Warning: %s\n", problem.c_str());
+}
+
 void switchover(Context& c) {
   begin_result(c, backup::Reason::kError);
   client_options(c);
@@ -202,8 +278,9 @@ void switchover(Context& c) {
   if (c.on("abort") && (c.on("dry-run") || c.on("source-isolated")))
     fail(kExitBadArgs, "--abort cannot be combined with --dry-run or --source-isolated");
   if (c.nanos("timeout") <= 0) fail(kExitBadArgs, "--timeout must be positive");
-  Clusters clusters(c, {c.on("drop-v2") || c.on("abort"), isolation_typed(c.on("source-isolated"))});
-  replicator::Switchover steps(clusters.process, clusters.source, clusters.to);
+  Clusters clusters(c, {.drop_v2 = c.on("drop-v2") || c.on("abort"), .keep_kind = true});
+  replicator::Switchover steps(clusters.process, clusters.source, clusters.to,
+                               {isolation_typed(c.on("source-isolated")), goal_of(c).timeline});
   if (c.on("abort")) return abort_switchover(c, clusters, steps);
 
   bool needed = false;
@@ -213,87 +290,111 @@ void switchover(Context& c) {
     ASSIGN_OR_RETURN(target, replicator::status_of(clusters.to));
     return {};
   }));
-  if (!needed) return print_primary(clusters.to, "The target is already");
+  const Output output(c);
+  if (!needed) return output.primary(clusters.to, "The target", false);
   check_timeline(c, target);
-  printf("Source: %s (%s)\nTarget: %s (revision %s%s)\n", c.text("from").c_str(),
-         clusters.source.is_etcd() ? "etcd" : "Fairlead", c.text("to").c_str(),
-         std::to_string(target.revision()).c_str(), target.seeding() ? ", still seeding" : "");
+  const bool from_etcd = clusters.source.is_etcd();
+  output.line("Source: " + c.text("from") + (from_etcd ? " (etcd)" : " (Fairlead)") + "\nTarget: " + c.text("to") +
+              " (revision " + std::to_string(target.revision()) + (target.seeding() ? ", still seeding)" : ")"));
   if (target.verified())
-    puts(
+    output.line(
         "This continues an earlier switchover. If etcd is stopped and its alarm was disarmed since, its later writes "
         "are lost.");
   else
-    puts(
-        clusters.source.is_etcd()
+    output.line(
+        from_etcd
             ? "etcd will be fenced with a CORRUPT alarm. The target becomes the primary once clients cannot reach etcd."
             : "The source will stop serving clients, and the target will become the primary.");
+  if (from_etcd && !c.on("source-isolated")) describe_stop_of_etcd(c, clusters.source, output);
   if (c.on("dry-run")) {
-    puts("The checks passed. This was a dry run; nothing was changed.");
-    return;
+    output.line("The checks passed. This was a dry run; nothing was changed.");
+    return output.result("checked", target);
   }
   if (!c.on("yes")) confirm();
   flush_output();
   catch_signals();
   if (const Status status = steps.run(c.nanos("timeout") / kNanosPerMs); !status.is_ok())
     fail_switchover(c, clusters, steps, status);
-  print_primary(clusters.to, "The target is now");
-  puts(clusters.source.is_etcd()
-           ? "Point the clients at it, and do not start etcd again."
-           : "Point the clients at it. To make the source its standby, run 'replicate' with --from and --to swapped.");
+  output.primary(clusters.to, "The target", true);
+  output.line(
+      from_etcd
+          ? "Point the clients at it, and do not start etcd again."
+          : "Point the clients at it. To make the source its standby, run 'replicate' with --from and --to swapped.");
 }
 
-void print_possible_loss(const ClusterStatus& status) {
+void print_possible_loss(const ClusterStatus& status, const Output& output) {
   if (status.role() == ClusterStatus::DEMOTED) {
-    puts("This cluster was demoted. Every write that its successor has accepted is missing.");
+    output.line("This cluster was demoted. Every write that its successor has accepted is missing.");
   } else {
     const int64_t revision = status.seeding() ? status.complete_revision() : status.revision();
-    printf("The standby has the source's writes up to revision %s. Writes of the last %s may be missing.\n",
-           std::to_string(revision).c_str(), format_duration(status.lag_ms() * kNanosPerMs).c_str());
+    output.line("The standby has the source's writes up to revision " + std::to_string(revision) +
+                ". Writes of the last " + format_duration(status.lag_ms() * kNanosPerMs) + " may be missing.");
     if (const int64_t lag = status.revision() + status.lag_revisions() - revision; lag > 0)
-      printf("At the last contact, the source was %s ahead.\n", format_count(lag, "revision").c_str());
-    if (!status.consistent()) puts("Leases, users and v2 keys may be older than that revision.");
+      output.line("At the last contact, the source was " + format_count(lag, "revision") + " ahead.");
+    if (!status.consistent()) output.line("Leases, users and v2 keys may be older than that revision.");
   }
-  puts(
+  output.line(
       "If the other cluster still serves clients, both accept writes after the promotion, and a lock can have two "
       "holders.");
 }
 
-// A cluster that rejects the credentials is not lost either.
-void check_source_is_lost(Context& c, Process& process, const ClusterStatus& standby) {
-  GrpcConnection connection("source", side_options(c, "from"));
-  const Result<ClusterStatus> source = AnySource(process, connection, {true, nullptr}).status();
-  if (replicator::is_retryable(source.status())) return;
-  must(source.status());
-  const uint64_t timeline = replicator::timeline_of(standby);
-  if (source->role() == ClusterStatus::PRIMARY &&
-      (replicator::timeline_of(*source) == timeline || replicator::successor_of(timeline, *source) != nullptr))
-    fail(kExitError, "the source responds and accepts writes, so nothing was changed; use a switchover");
+void check_source_is_lost(const ClientOptions& source, Process& process, const ClusterStatus& standby) {
+  const replicator::Answer alive = accepts_writes(process, source, standby);
+  if (alive.is_yes())
+    fail(kExitError,
+         "the source responds and accepts writes at " + alive.detail + ", so nothing was changed; use a switchover");
+  if (alive.kind == replicator::Answer::kUnknown)
+    fail(kExitError, "cannot tell whether the source is lost, so nothing was changed: " + alive.detail +
+                         ". If you are sure that it accepts no writes, omit --from");
 }
 
 void promote(Context& c) {
   begin_result(c, backup::Reason::kError);
   Process process;
+  const Output output(c);
   if (client_options(c).endpoints.empty()) fail(kExitBadArgs, "--endpoints needs the client endpoints of the standby");
   GrpcConnection cluster("endpoint", client_options(c));
   if (c.number("bump-revision") < 1) fail(kExitBadArgs, "--bump-revision must be positive");
+  const bool drill = c.on("drill");
+  if (drill && (c.on("force") || c.given("from")))
+    fail(kExitBadArgs, "--drill cannot be combined with --force or --from, which are for a source that is lost");
   ClusterStatus status;
   must(replicator::retry_for(process, command_timeout_ms(c), [&]() -> Status {
     ASSIGN_OR_RETURN(status, replicator::status_of(cluster));
     return {};
   }));
-  if (status.role() == ClusterStatus::PRIMARY) return print_primary(cluster, "The cluster is already");
+  if (status.role() == ClusterStatus::PRIMARY && replicator::is_drill(status) != drill && (drill || c.on("force")))
+    fail(kExitError, drill
+                         ? "the cluster is a primary, and not a standby; nothing was changed"
+                         : "the cluster is a copy from a drill, which may have test data and lacks all later writes of "
+                           "its source. To keep its data anyway, save a snapshot of it and restore that");
+  if (status.role() == ClusterStatus::PRIMARY) return output.primary(cluster, "The cluster", false);
   check_timeline(c, status);
-  if (c.given("from")) check_source_is_lost(c, process, status);
+  const ClientOptions source = c.given("from") ? side_options(c, "from") : ClientOptions();
+  if (c.given("from")) check_source_is_lost(source, process, status);
   if (status.seeding() && status.complete_revision() == 0)
     fail(kExitError, "the standby has never had a complete copy of its source: restore a backup instead");
-  print_possible_loss(status);
-  flush_output();
-  if (!c.on("force"))
-    fail(kExitError,
-         "a promotion without the source can lose writes: use 'switchover', or add --force if the source is lost");
-  must(replicator::retry_for(process, command_timeout_ms(c),
-                             [&] { return replicator::force_promote(process, cluster, c.number("bump-revision")); }));
-  print_primary(cluster, "The cluster is now");
+  if (drill && status.feature_level() < state::kLevelAncestry)
+    fail(kExitError, "a drill needs feature level 8: upgrade and start all members of the standby");
+  if (!drill) print_possible_loss(status, output);
+  if (!drill && !c.on("force"))
+    fail(
+        kExitError,
+        "a promotion without the source can lose writes: use 'switchover', or add --force if the source is lost. For a "
+        "test while the source keeps serving, add --drill");
+  must(replicator::retry_for(process, command_timeout_ms(c), [&] {
+    return replicator::force_promote(process, cluster,
+                                     drill ? replicator::RoleRequest::DRILL : replicator::RoleRequest::FORCE_PROMOTE,
+                                     c.number("bump-revision"));
+  }));
+  output.primary(cluster, "The cluster", true);
+  if (drill)
+    return output.line(
+        "Its source is still the primary, and has no standby now. After the drill, start this cluster with empty data "
+        "directories, and run 'replicate' again.");
+  const std::string old_primary = c.given("from") ? shell_quote(addresses_of(source)) : "OLD_PRIMARY";
+  output.line("If the former primary can return, keep this running until it has demoted that cluster: " +
+              fence_command(old_primary, cluster.options()));
 }
 
 Command& add_cluster_flags(Command& verb) {
@@ -319,7 +420,8 @@ void add_replication_verbs(Command& root) {
       .flag(Kind::kBool, "fence-only", "false",
             "after a forced promotion of the target: wait for the source, demote it, and exit")
       .flag(Kind::kString, "from-archive", "", "follow the archive at this URL instead of a cluster")
-      .flag(Kind::kString, "backup-name", "", "the --name of the archive, if the URL has several ('*': the newest)");
+      .flag(Kind::kString, "backup-name", "", "the --name of the archive, if the URL has several ('*': any)")
+      .flag(Kind::kString, "timeline", "", "the timeline of the archive to follow, if several are current");
   add_key_flag(add_store_flags(*root.child("replicate")));
   add_cluster_flags(root.add("switchover --from ENDPOINTS --to ENDPOINTS",
                              "Fences the source and promotes its standby, without losing writes", switchover))
@@ -333,6 +435,7 @@ void add_replication_verbs(Command& root) {
             "time after which the switchover stops retrying or waiting, and is rolled back");
   add_cluster_flags(root.add("promote --force", "Promotes a standby whose source is lost", promote))
       .flag(Kind::kBool, "force", "false", "accept that the source's last writes may be missing")
+      .flag(Kind::kBool, "drill", "false", "promote the standby for a test, while its source remains the primary")
       .flag(Kind::kInt, "bump-revision", std::to_string(replicator::kRevisionBumpDefault),
             "amount to add to the revision, so that clients notice the loss")
       .exact_arguments(0);

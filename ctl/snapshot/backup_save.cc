@@ -7,8 +7,10 @@
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/client.h"
+#include "ctl/snapshot/archives.h"
 #include "ctl/snapshot/backups.h"
 #include "ctl/snapshot/verbs.h"
+#include "proto/replication.grpc.pb.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -22,6 +24,17 @@ Status cluster_error(Client& client, const grpc::Status& status) {
                          "cannot get a snapshot from the cluster: " + error_text(client.noted(status)));
 }
 
+// Returns an empty status for etcd, for a proxy, and below feature level 8.
+replicator::ClusterStatus replication_status(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+  grpc::ClientContext context;
+  client.prepare(context, true);
+  fairleadpb::ReplicationStatusRequest request;
+  request.set_serializable(true);
+  replicator::ClusterStatus status;
+  const bool ok = fairleadpb::Replication::NewStub(channel)->Status(&context, request, &status).ok();
+  return ok && !status.ancestry().empty() ? status : replicator::ClusterStatus();
+}
+
 // Returns the manifest fields that are known before the transfer.
 Result<backup::Manifest> initial_manifest(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
   grpc::ClientContext context;
@@ -33,7 +46,9 @@ Result<backup::Manifest> initial_manifest(Client& client, pb::Maintenance::Stub&
   m.name = name.empty() ? hex(m.cluster_id) : name;
   m.revision = status.header().revision();
   m.snapshot_bytes = static_cast<uint64_t>(status.dbsize());
-  m.created = time(nullptr);
+  const int64_t now_ms = now_unix_ms();
+  m.created = now_ms / 1000;
+  m.created_millis = now_ms % 1000;
   m.server_version = status.version();
   return m;
 }
@@ -69,10 +84,21 @@ struct Target {
 // If a concurrent save has taken the name for this second and revision, waits for the next second. A timestamp in the
 // future would sort after later backups.
 Result<backup::Backup> save_member(Client& client, const std::string& endpoint, const Target& target) {
-  const auto member = pb::Maintenance::NewStub(open_channel(client.options(), endpoint, true));
-  const backup::Produce produce = [&](backup::Sink& to) { return stream(client, *member, to); };
+  const std::shared_ptr<grpc::Channel> channel = open_channel(client.options(), endpoint, true);
+  const auto member = pb::Maintenance::NewStub(channel);
   for (int tried = 1;; tried++) {
-    ASSIGN_OR_RETURN(const backup::Manifest metadata, initial_manifest(client, *member, target.name));
+    const replicator::ClusterStatus before = replication_status(client, channel);
+    ASSIGN_OR_RETURN(backup::Manifest metadata, initial_manifest(client, *member, target.name));
+    metadata.ancestry = replicator::ancestry_of(before);
+    metadata.primary = before.role() == replicator::ClusterStatus::PRIMARY;
+    if (before.seeding()) metadata.revision = before.complete_revision();
+    const backup::Produce produce = [&](backup::Sink& to) -> Status {
+      RETURN_IF_ERROR(stream(client, *member, to));
+      const state::Ancestry after =
+          metadata.ancestry.empty() ? metadata.ancestry : replicator::ancestry_of(replication_status(client, channel));
+      if (after.empty() || after.back().id == metadata.ancestry.back().id) return {};
+      return backup::failure(Reason::kAlreadyExists, "the cluster changed its timeline during the snapshot");
+    };
     Result<backup::Backup> saved =
         backup::save_backup(*target.location.store, target.location.dir(), metadata, target.key, produce);
     if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
@@ -92,6 +118,17 @@ Result<backup::Backup> save_from_first_available(Client& client, const Target& t
             std::string(saved.status().message()).c_str());
     explain_error(nullptr);  // a later failure has another cause
   }
+}
+
+// The names of the objects show whether they are encrypted.
+void warn_if_key_is_forgotten(backup::Store& store, const backup::Backup& saved) {
+  const Result<std::vector<backup::Object>> objects = store.list(backup::dir_of(saved.object));
+  std::string previous;
+  for (const backup::Object& object : objects.is_ok() ? *objects : std::vector<backup::Object>())
+    if (object.name < saved.object && backup::is_object_name(backup::base_name(object.name))) previous = object.name;
+  if (previous.ends_with(".enc"))
+    fputs("Warning: this backup is not encrypted, although the previous one is. Is --encryption-key-file missing?\n",
+          stderr);
 }
 
 void reject_s3_flags(const Context& c) {
@@ -133,6 +170,7 @@ void save_to_store(Context& c) {
   Result<backup::Backup> saved = save_from_first_available(client, target);
   if (!saved.is_ok()) fail_backup(saved.status());
 
+  if (!target.key) warn_if_key_is_forgotten(*location.store, *saved);
   write_result(metadata_json(*saved, *location.store, -1));
   if (printer.format() == Format::kJson)
     return void(printf("%s\n", metadata_json(*saved, *location.store, -1).c_str()));

@@ -101,6 +101,7 @@ std::optional<backup::Key> encryption_key(Context& c) {
 
 std::string metadata_json(const backup::Backup& b, const backup::Store& store, int indent) {
   nlohmann::ordered_json json = nlohmann::ordered_json::parse(backup::to_json(b.manifest));
+  json.erase("ancestry");  // It could exceed the size limit of a result file.
   json["location"] = store.url(b.object);
   if (!b.problem.empty()) json["problem"] = b.problem;
   return json.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/join.h"
+#include "base/text.h"
 #include "base/time.h"
 #include "base/units.h"
 #include "ctl/backup/checksum.h"
@@ -12,6 +13,7 @@
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/result_file.h"
+#include "ctl/replication/archive/maintenance.h"
 #include "ctl/snapshot/archives.h"
 #include "ctl/snapshot/verbs.h"
 
@@ -64,19 +66,22 @@ void print_rows(const std::vector<std::string>& columns, const std::vector<std::
   }
 }
 
-void print(const std::vector<Backup>& all, const std::vector<archive::Generation>& generations,
-           const backup::Store& store, Format format) {
+void print(const std::vector<Backup>& all, const archive::Contents& contents, const backup::Store& store,
+           Format format) {
+  const std::vector<archive::Generation>& generations = contents.archive.generations;
   if (format == Format::kProtobuf) fail(kExitBadFeature, "protobuf not supported as output format");
   if (format == Format::kJson) {
     std::string items;
     for (const Backup& b : all) items += (items.empty() ? "" : ",") + metadata_json(b, store, -1);
-    const std::string windows = generations.empty() ? "" : ",\"archive\":" + windows_json(generations, store);
+    std::string windows = generations.empty() ? "" : ",\"archive\":" + windows_json(contents, store);
+    if (!contents.inventory.timelines().empty()) windows += ",\"timelines\":" + timelines_json(contents.inventory);
     return void(printf("{\"backups\":[%s]%s}\n", items.c_str(), windows.c_str()));
   }
   std::vector<std::vector<std::string>> rows;
   for (const Backup& b : all) rows.push_back(row_of(b, store));
   if (!rows.empty() || generations.empty()) print_rows(kColumns, rows, format);
-  if (!generations.empty()) print_rows(kWindowColumns, window_rows(generations, store), format);
+  if (!generations.empty()) print_rows(kWindowColumns, window_rows(contents, store), format);
+  print_timelines(contents.inventory);
 }
 
 void list_backups(Context& c) {
@@ -87,36 +92,72 @@ void list_backups(Context& c) {
   if (!all.is_ok()) fail_backup(all.status());
   if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
   archive::Catalog catalog(*location.store);
-  auto generations = find_generations(catalog, location, "*");
-  if (!generations.is_ok()) fail_backup(generations.status());
-  if (!c.text("name").empty()) std::erase_if(*generations, [&](const auto& g) { return g.name() != c.text("name"); });
-  print(*all, *generations, *location.store, printer.format());
+  Result<archive::Listing> listing = archive::read_archives(catalog, location, "*");
+  if (!listing.is_ok()) fail_backup(listing.status());
+  if (!c.text("name").empty())
+    std::ignore = archive::select_archive(*listing, c.text("name"));  // Several are no error.
+  for (const std::string& name : listing->unreadable)
+    fprintf(stderr, "Warning: cannot read %s\n", location.store->url(name).c_str());
+  std::vector<backup::Candidate> backups;
+  for (const Backup& b : *all) backups.push_back({b.object, b, b.is_damaged()});
+  print(*all, archive::make_contents(*location.store, *std::move(listing), backups), *location.store, printer.format());
 }
 
 // ---- verify ---------------------------------------------------------------------------------------------------------
 
+// Returns the result as JSON.
+Result<std::string> verify_snapshot(backup::Store& store, const backup::Candidate& chosen,
+                                    const std::optional<backup::Key>& key) {
+  backup::NullSink discard;
+  backup::SnapshotVerifier snapshot(discard);
+  RETURN_IF_ERROR(backup::read_candidate(store, chosen, key, snapshot));
+  printf("%s is intact: %s, SHA-256 %s\n", store.url(chosen.object).c_str(), format_bytes(snapshot.bytes()).c_str(),
+         snapshot.sha256().c_str());
+  return chosen.backup ? metadata_json(*chosen.backup, store, -1)
+                       : metadata_json(store.url(chosen.object), snapshot.bytes(), snapshot.sha256());
+}
+
+Result<std::string> verify_location(const Location& location, const std::string& name,
+                                    const std::optional<backup::Key>& key) {
+  backup::Store& store = *location.store;
+  archive::Catalog catalog(store);
+  ASSIGN_OR_RETURN(const archive::Contents contents, archive::read_contents(catalog, location, name));
+  RETURN_IF_ERROR(verify_generations(catalog, contents, key));
+  const std::vector<archive::Generation>& generations = contents.archive.generations;
+  if (!contents.archive.unreadable.empty())
+    return backup::failure(Reason::kAccessDenied, "cannot read " + store.url(contents.archive.unreadable.front()));
+  const auto newest = std::ranges::find(contents.backups, false, &backup::Candidate::known_damaged);
+  if (newest == contents.backups.end()) {
+    if (std::ranges::none_of(generations, &archive::Generation::base))
+      return backup::choose_backup(location, name).status();
+    return "{\"generations\":" + std::to_string(generations.size()) + "}";
+  }
+  ASSIGN_OR_RETURN(const std::string result, verify_snapshot(store, *newest, key));
+  for (const archive::RetainedLine& line : archive::lines_to_retain(contents.inventory, true, now_unix_ms())) {
+    if (!line.latest || &contents.backup(*line.latest) == &*newest) continue;
+    backup::Candidate other = contents.backup(*line.latest);
+    const Status status = verify_snapshot(store, other, key).status();
+    if (backup::reason_of(status) != Reason::kWrongKey || !other.backup) {
+      RETURN_IF_ERROR(status);
+      continue;
+    }
+    fprintf(stderr, "Warning: %s has another key, so only its checksum is verified\n", store.url(other.object).c_str());
+    RETURN_IF_ERROR(backup::verify_object(store, *other.backup));
+    if (!other.backup->problem.empty())
+      return backup::failure(other.backup->reason, store.url(other.object) + ": " + other.backup->problem);
+  }
+  for (const backup::Candidate& other : contents.backups)
+    if (other.backup && !other.backup->problem.empty() && !other.known_damaged)
+      return backup::failure(other.backup->reason, store.url(other.object) + ": " + other.backup->problem);
+  return result;
+}
+
 void verify(Context& c) {
   begin_result(c, Reason::kError);
   const Location location = location_argument(c, "verify");
-  const std::optional<backup::Key> key = encryption_key(c);
-  Result<backup::Candidate> chosen = backup::choose_backup(location, c.text("name"));
-  if (!chosen.is_ok() && chosen.code() != Code::kNotFound) fail_backup(chosen.status());
-  archive::Catalog catalog(*location.store);
-  const auto generations = find_generations(catalog, location, c.text("name"));
-  if (Status s = generations.is_ok() ? verify_generations(catalog, *generations, key) : generations.status();
-      !s.is_ok())
-    fail_backup(s);
-  if (!chosen.is_ok() && std::ranges::any_of(*generations, &archive::Generation::base))
-    return write_result("{\"generations\":" + std::to_string(generations->size()) + "}");
-  if (!chosen.is_ok()) fail_backup(chosen.status());
-  backup::NullSink discard;
-  backup::SnapshotVerifier snapshot(discard);
-  if (Status s = backup::read_candidate(*location.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
-  write_result(chosen->backup
-                   ? metadata_json(*chosen->backup, *location.store, -1)
-                   : metadata_json(location.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
-  printf("%s is intact: %s, SHA-256 %s\n", location.store->url(chosen->object).c_str(),
-         format_bytes(snapshot.bytes()).c_str(), snapshot.sha256().c_str());
+  const Result<std::string> result = verify_location(location, c.text("name"), encryption_key(c));
+  if (!result.is_ok()) fail_backup(result.status());
+  write_result(*result);
 }
 
 // ---- prune ----------------------------------------------------------------------------------------------------------
@@ -140,17 +181,29 @@ void prune(Context& c) {
   const std::string name = c.text("name"), why = backup::backup_name_error(name);
   if (!why.empty())
     fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));
+  const auto is_rule = [](const Flag& flag) { return flag.changed && flag.name.starts_with("keep-"); };
+  if (c.given("remove-timeline")) {
+    const uint64_t timeline = parse_integer<uint64_t>(c.text("remove-timeline"), 16).value_or(0);
+    if (timeline == 0) fail_backup(invalid_argument("--remove-timeline needs a hexadecimal timeline ID"));
+    if (c.given("recovery-window") || std::ranges::any_of(c.command().own_flags(), is_rule))
+      fail_backup(invalid_argument("--remove-timeline cannot be combined with retention rules"));
+    if (Status s = prune_timeline(location, name, timeline, c.on("dry-run")); !s.is_ok()) fail_backup(s);
+    return write_result("{}");
+  }
   if (c.given("recovery-window")) {
     const int64_t window_ms = c.nanos("recovery-window") / 1'000'000;
     if (window_ms <= 0) fail_backup(invalid_argument("--recovery-window must be positive"));
     if (Status s = prune_generations(location, name, window_ms, c.on("dry-run")); !s.is_ok()) fail_backup(s);
-    const auto is_rule = [](const Flag& flag) { return flag.changed && flag.name.starts_with("keep-"); };
     if (std::ranges::none_of(c.command().own_flags(), is_rule)) return write_result("{}");
   }
   const backup::Retention rules = rules_of(c);
   const bool dry_run = c.on("dry-run");
-  Result<backup::PruneResult> pruned =
-      backup::prune_backups(*location.store, location.dir(), name, rules, time(nullptr), dry_run);
+  archive::Catalog catalog(*location.store);
+  const Result<archive::Listing> listing = catalog.list(location.dir() + name + "/");
+  if (!listing.is_ok()) fail_backup(listing.status());
+  Result<backup::PruneResult> pruned = backup::prune_backups(
+      *location.store, location.dir(), name,
+      archive::retention_by_line(*location.store, *listing, rules, now_unix_ms()), time(nullptr), dry_run);
   if (!pruned.is_ok()) fail_backup(pruned.status());
 
   if (pruned->backups.empty())
@@ -215,7 +268,9 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kString, "name", "", "verify the newest backup that was saved with this --name");
   add_store_flags(snapshot.add("delete <url>...", "Deletes the given backups", delete_backups))
       .flag(Kind::kBool, "force", "false", "delete even the last good backup in a directory");
-  add_store_flags(snapshot.add("prune <url>", "Deletes old backups by retention rules; always keeps the newest", prune))
+  add_store_flags(snapshot.add("prune <url>",
+                               "Deletes old backups by retention rules; always keeps the newest of each history",
+                               prune))
       .flag(Kind::kString, "name", "", "prune the backups that were saved with this --name (required)")
       .flag(Kind::kUint, "keep-last", "0", "keep the N newest backups")
       .flag(Kind::kDuration, "keep-within", "0s", "keep all backups taken within this duration before the newest")
@@ -224,6 +279,7 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kUint, "keep-monthly", "0", "keep the newest backup of each of the last N months that have one")
       .flag(Kind::kDuration, "recovery-window", "0s",
             "prune the archive, keeping what a restore to this long before its end needs")
+      .flag(Kind::kString, "remove-timeline", "", "remove all backups of this timeline, such as those of a test copy")
       .flag(Kind::kBool, "dry-run", "false", "only print what would be removed");
 }
 

@@ -28,7 +28,6 @@ using backup::Reason;
 using import::Report;
 using import::RestoreArgs;
 
-constexpr size_t kBackupsReadMax = 10;          // with --skip-damaged
 constexpr int64_t kBumpMax = int64_t{1} << 53;  // half of mvcc::kRevisionMax
 
 // ---- arguments ------------------------------------------------------------------------------------------------------
@@ -188,11 +187,13 @@ Result<Report> restore_file(Context& c, const RestoreArgs& args) {
   return restore(args, {.get = get, .staged = c.on("skip-existing")});
 }
 
-Result<Report> restore_stopped_member(Context& c, const RestoreArgs& args) {
+Result<Report> restore_stopped_member(Context& c, const RestoreArgs& given) {
+  RestoreArgs args = given;
   const std::string& from = args.snapshot_path;
   if (is_data_directory(from) && !local_world().disk->exists(from + "/log"))
     fail(kExitError, from + " does not contain the WAL. Save a snapshot first, and restore that: snapshot save " +
                          "FILE --data-dir " + from + " --wal-dir DIR");
+  args.origin = state::Origin::kQuorumRecovery;
   const auto get = [&] {
     save_survivor(c, from, "", scratch_of(args.data_dir));
     return local_source(scratch_of(args.data_dir), from);
@@ -200,152 +201,135 @@ Result<Report> restore_stopped_member(Context& c, const RestoreArgs& args) {
   return restore(args, {.get = get, .scratch = true, .staged = c.on("skip-existing")});
 }
 
-// The listing of a store skips such folders.
-bool has_unreadable_folder(const std::string& path) {
-  std::error_code error;
-  if (!fs::is_directory(path, error)) return false;
-  for (fs::recursive_directory_iterator it(path, error), end; !error && it != end;) it.increment(error);
-  return static_cast<bool>(error);
-}
+// Writes the directory from the backup that archive::recover() has chosen.
+class DirectoryRestorer final : public archive::Restorer {
+ public:
+  DirectoryRestorer(const RestoreArgs& args, backup::Store& store, std::optional<backup::Key> key)
+      : args_(args), store_(store), key_(std::move(key)) {}
 
-Result<Report> restore_archive(const RestoreArgs& args, const backup::Store& store, const archive::Replay& replay,
-                               const archive::Goal& goal, size_t skipped) {
-  archive::Replay::State state;
-  const auto get = [&]() -> Result<Source> {
-    ASSIGN_OR_RETURN(state, replay.verify());
-    const archive::Point& point = state.point;
+  Status restore(const backup::Candidate& snapshot, const Limits& limits) override {
+    const std::string scratch = scratch_of(args_.data_dir);
+    const auto get = [&]() -> Result<Source> {
+      ASSIGN_OR_RETURN(const std::string metadata, fetch_snapshot(store_, snapshot, key_, scratch));
+      return Source{scratch, metadata, snapshot.backup.has_value(), limits.skipped};
+    };
+    return write(limits, {.get = get, .scratch = true, .staged = args_.wal_dir.empty()});
+  }
+
+  Status restore(const archive::Replay& replay, const Limits& limits) override {
+    archive::Replay::State state;
+    const auto get = [&]() -> Result<Source> {
+      ASSIGN_OR_RETURN(state, replay.verify());
+      const archive::Point& point = state.point;
+      RETURN_IF_ERROR(archive::check_revision(point, limits));
+      advise(replay, point);
+      const auto keys = [&](const archive::KeyVisitor& visit) { return replay.read_history(state, visit); };
+      return Source{"", report_point(store_, replay, point), true, limits.skipped + (point.damage.is_ok() ? 0 : 1),
+                    import::Records{point.revision, point.compact_revision, state.metadata.encode(), keys}};
+    };
+    return write(limits, {.get = get, .staged = args_.wal_dir.empty()});
+  }
+
+  void log(const std::string& message) override { fprintf(stderr, "%s\n", message.c_str()); }
+  const Report& report() const { return report_; }
+
+ private:
+  Status write(const Limits& limits, const RestorePlan& plan) {
+    RestoreArgs args = args_;
+    args.parent = limits.parent;
+    args.revision_max = limits.revision_max;
+    const Result<Report> report = ctl::restore(args, plan);
+    if (report.is_ok()) report_ = *report;
+    // With --wal-dir, a failed attempt may have left files, so another backup cannot be tried.
+    if (report.code() == Code::kDataLoss && !check_free(args.data_dir).is_ok()) fail_backup(report.status());
+    return report.status();
+  }
+
+  void advise(const archive::Replay& replay, const archive::Point& point) const {
     const std::string flag = point.revision == point.metadata_revision
                                  ? "--to-time " + archive::format_time(point.time_ms)
                                  : "--to-rev " + std::to_string(point.revision);
-    if (args.initial_cluster.size() > 1)
+    if (args_.initial_cluster.size() > 1)
       fprintf(stderr, "for the same data on the other members, restore %s %s\n",
-              store.url(replay.generation().dir).c_str(), flag.c_str());
-    if (!goal.is_latest() && !args.mark_compacted)
+              store_.url(replay.generation().dir).c_str(), flag.c_str());
+    if (!replay.goal().is_latest() && !args_.mark_compacted)
       fputs(
           "Warning: clients that have seen later revisions will miss changes. If there are any, restore with "
           "--bump-revision 1000000000 --mark-compacted\n",
           stderr);
-    const auto keys = [&](const archive::KeyVisitor& visit) { return replay.read_history(state, visit); };
-    return Source{"", report_point(store, replay.generation(), goal, point), true,
-                  skipped + (point.damage.is_ok() ? 0 : 1),
-                  import::Records{point.revision, point.compact_revision, state.metadata.encode(), keys}};
-  };
-  return restore(args, {.get = get, .staged = args.wal_dir.empty()});
-}
-
-// A backup's time is in whole seconds.
-bool has_newer_backup(const std::vector<backup::Candidate>& backups, int64_t time_ms, int64_t revision) {
-  const bool newer = std::ranges::any_of(backups, [&](const backup::Candidate& b) {
-    return b.backup && !b.known_damaged &&
-           std::pair(b.backup->manifest.created, b.backup->manifest.revision) > std::pair(time_ms / 1000, revision);
-  });
-  if (newer)
-    fprintf(stderr, "using a snapshot, because the archive ends earlier, at %s and revision %s\n",
-            archive::format_time(time_ms).c_str(), std::to_string(revision).c_str());
-  return newer;
-}
-
-// A cluster that lost its data and restarted empty keeps saving backups. By default, those must not hide the data.
-Status check_newest_has_data(const backup::Store& store, const std::vector<archive::Generation>& generations,
-                             const std::vector<backup::Candidate>& backups) {
-  struct Choice {
-    int64_t time_ms, revision;
-    std::string url;
-  };
-  std::vector<Choice> choices;
-  for (const archive::Generation& g : generations)
-    if (g.base() != nullptr) choices.push_back({g.last_ms(), g.last_revision(), store.url(g.dir)});
-  for (const backup::Candidate& b : backups)
-    if (b.backup && !b.known_damaged)
-      choices.push_back({b.backup->manifest.created * 1000, b.backup->manifest.revision, store.url(b.object)});
-  std::ranges::sort(choices, std::greater(), [](const Choice& c) { return std::pair(c.time_ms, c.revision); });
-  const auto with_data = std::ranges::find_if(choices, [](const Choice& c) { return c.revision > 1; });
-  if (with_data == choices.begin() || with_data == choices.end()) return {};
-  return invalid_argument("the newest backup is of a cluster in which no key was ever written: " + choices.front().url +
-                          ". The newest backup with keys is at revision " + std::to_string(with_data->revision) + ": " +
-                          with_data->url + ". Pass the URL of the one that you want");
-}
-
-// Removes the newest generations until one has a recoverable point, and returns the last such point.
-Result<archive::Point> skip_damage(archive::Catalog& catalog, std::vector<archive::Generation>& all,
-                                   const std::optional<backup::Key>& key) {
-  for (;;) {
-    const auto replay = archive::Replay::open(catalog, {all.back()}, {.skip_damaged = true}, key);
-    Result<archive::Point> end = replay.is_ok() ? replay->read(nullptr) : all.back().problem;
-    if (end.code() != Code::kDataLoss) return end;
-    fprintf(stderr, "trying an older backup: %s\n", message_of(end.status()).c_str());
-    all.pop_back();
-    if (all.empty()) return end;
   }
+
+  const RestoreArgs& args_;
+  backup::Store& store_;
+  const std::optional<backup::Key> key_;
+  Report report_;
+};
+
+// The operator starts a cluster empty only if the store is known to have no keys.
+void record_whether_empty(const backup::Location& location, const archive::Contents& contents) {
+  const std::vector<archive::Generation>& generations = contents.archive.generations;
+  if (contents.backups.empty() && generations.empty()) {
+    const auto objects = location.store->list(location.dir());
+    const auto is_record = [](const backup::Object& o) { return backup::dir_of(o.name).ends_with("/timelines/"); };
+    const auto had_parent = [](const archive::TimelineRecord& r) {
+      return r.ancestry.front().origin != state::Origin::kCreated;
+    };
+    return record_no_data(objects.is_ok() && std::ranges::all_of(*objects, is_record) &&
+                          std::ranges::none_of(contents.archive.records, had_parent));
+  }
+  const auto never_written = [](const backup::Candidate& one) {
+    return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
+  };
+  if (std::ranges::any_of(generations, [](const auto& g) { return !g.problem.is_ok() || g.last_revision() > 1; }))
+    record_no_data(false);
+  else if (std::ranges::all_of(contents.backups, never_written))
+    record_no_data(contents.archive.unreadable.empty());
 }
 
-// Returns nullopt if one of `backups` should be restored instead, because there is no newer point in an archive.
-std::optional<Result<Report>> try_archive(Context& c, const RestoreArgs& args, const backup::Location& location,
-                                          const std::vector<backup::Candidate>& backups) {
-  const archive::Goal goal = goal_of(c);
-  archive::Catalog catalog(*location.store);
-  ASSIGN_OR_RETURN(std::vector<archive::Generation> all, find_generations(catalog, location, c.text("backup-name")));
-  const bool written =
-      std::ranges::any_of(all, [](const auto& g) { return !g.problem.is_ok() || g.last_revision() > 1; });
-  if (written || (backups.empty() && !all.empty())) record_no_data(!written);
-  std::erase_if(all, [](const auto& g) { return g.base() == nullptr && g.problem.is_ok(); });
-  const size_t generations = all.size();
-  if (goal.is_latest() && goal.timeline == 0) {
-    RETURN_IF_ERROR(check_newest_has_data(*location.store, all, backups));
-    if (all.empty()) return std::nullopt;
-    const archive::Generation last = all.back();
-    const auto has_other_name = [&](const auto& b) { return b.backup && b.backup->manifest.name != last.name(); };
-    if (c.text("backup-name").empty() && std::ranges::any_of(backups, has_other_name))
-      return invalid_argument("there are backups and archives with several names in " + location.url() +
-                              ". Choose one with --backup-name");
-    const int64_t end_ms = last.problem.is_ok() ? last.last_ms() : (last.objects.back().changed + 1) * 1000;
-    if (has_newer_backup(backups, end_ms, last.files.empty() ? 0 : last.last_revision())) return std::nullopt;
-    if (goal.skip_damaged) {
-      const Result<archive::Point> end = skip_damage(catalog, all, encryption_key(c));
-      if (end.is_ok() ? has_newer_backup(backups, end->time_ms, end->revision) : all.empty() && !backups.empty())
-        return std::nullopt;
-      RETURN_IF_ERROR(end.status());
-    }
-  }
-  ASSIGN_OR_RETURN(const archive::Replay replay, archive::Replay::open(catalog, all, goal, encryption_key(c)));
-  return restore_archive(args, *location.store, replay, goal, generations - all.size());
+Status check_one_name(const backup::Location& location, const archive::Contents& contents) {
+  const std::vector<archive::Generation>& generations = contents.archive.generations;
+  const auto has_other_name = [&](const auto& b) {
+    return b.backup && b.backup->manifest.name != generations.back().name();
+  };
+  if (generations.empty() || std::ranges::none_of(contents.backups, has_other_name)) return {};
+  return invalid_argument("there are backups and archives with several names in " + location.url() +
+                          ". Choose one with --backup-name");
+}
+
+// The same bump gives a lower revision the second time, if the first restore was from a later backup.
+void warn_if_bump_is_too_small(const archive::Inventory& inventory, const Report& report) {
+  int64_t highest = 0;
+  for (const uint64_t timeline : inventory.timelines())
+    if (inventory.are_related(timeline, report.parent_timeline))
+      highest =
+          std::max({highest, inventory.last_revision(timeline), inventory.ancestry(timeline).back().start_revision});
+  if (highest >= report.revision)
+    fprintf(stderr,
+            "Warning: the backups show that this cluster has reached revision %s, which the bump does not exceed. If "
+            "clients have seen that revision, restore again with a higher --min-revision\n",
+            std::to_string(highest).c_str());
 }
 
 Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
-  const std::string scratch = scratch_of(args.data_dir);
+  const std::string scratch = scratch_of(args.data_dir), name = c.text("backup-name");
   const std::optional<backup::Key> key = encryption_key(c);
   const backup::Location location = open_location(c, args.snapshot_path);
   if (std::error_code error; fs::equivalent(location.url(), scratch, error))
     return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
-  Result<std::vector<backup::Candidate>> found = backup::candidates(location, c.text("backup-name"));
-  if (found.code() == Code::kNotFound) {
-    const auto objects = location.store->list(location.dir());
-    record_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(location.url()));
+  archive::Catalog catalog(*location.store);
+  ASSIGN_OR_RETURN(const archive::Contents contents, archive::read_contents(catalog, location, name));
+  record_whether_empty(location, contents);
+  const archive::Recovery recovery = recovery_of(c, location, contents, key);
+  if (recovery.goal.is_latest() && recovery.goal.timeline == 0) {
+    const auto is_usable = [](const archive::Item& item) { return item.complete || item.broken; };
+    if (std::ranges::none_of(contents.inventory.items, is_usable))
+      RETURN_IF_ERROR(backup::candidates(location, name).status());
+    if (name.empty()) RETURN_IF_ERROR(check_one_name(location, contents));
   }
-  if (found.code() != Code::kNotFound) RETURN_IF_ERROR(found.status());
-  const std::vector<backup::Candidate> all = found.is_ok() ? *found : std::vector<backup::Candidate>();
-  const auto never_written = [](const backup::Candidate& one) {
-    return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
-  };
-  if (found.is_ok() && std::all_of(all.begin(), all.end(), never_written)) record_no_data(true);
-  if (std::optional<Result<Report>> report = try_archive(c, args, location, all)) return *report;
-  RETURN_IF_ERROR(found.status());
-  size_t reads_left = c.on("skip-damaged") ? kBackupsReadMax : 1;
-  for (size_t i = 0;; i++) {
-    const auto get = [&]() -> Result<Source> {
-      ASSIGN_OR_RETURN(const std::string metadata, fetch_snapshot(*location.store, all[i], key, scratch));
-      return Source{scratch, metadata, all[i].backup.has_value(), i};
-    };
-    Result<Report> report = restore(args, {.get = get, .scratch = true, .staged = args.wal_dir.empty()});
-    if (!all[i].known_damaged) reads_left--;
-    const bool damaged = backup::reason_of(report.status()) == Reason::kDamaged;
-    if (!damaged || reads_left == 0 || !check_free(args.data_dir).is_ok()) return report;
-    if (auto archived =
-            try_archive(c, args, location, {std::next(all.begin(), static_cast<ptrdiff_t>(i) + 1), all.end()}))
-      return *archived;
-    if (i + 1 == all.size()) return report;
-    fprintf(stderr, "trying an older backup: %s\n", message_of(report.status()).c_str());
-  }
+  DirectoryRestorer restorer(args, *location.store, key);
+  RETURN_IF_ERROR(archive::recover(catalog, contents, recovery, restorer));
+  if (args.mark_compacted) warn_if_bump_is_too_small(contents.inventory, restorer.report());
+  return restorer.report();
 }
 
 // ---- reporting ------------------------------------------------------------------------------------------------------

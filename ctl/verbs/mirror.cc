@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <random>
 
+#include "base/units.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/client/address.h"
 #include "ctl/client/watch_stream.h"
@@ -62,6 +63,7 @@ class Mirror {
         flush_output();
       }
     }).detach();
+    if (revision_ == 0 && !speaks_as_etcd) warn_of_existing_keys();
     if (revision_ == 0) copy_all();
     follow();
   }
@@ -84,6 +86,20 @@ class Mirror {
         from_.call<pb::KV>(&pb::KV::Stub::Range, request, &source, true, false).ok() && !source.kvs().empty() &&
         source.kvs(0).mod_revision() == destination.kvs(0).mod_revision() && is_same_cluster(from_, to_))
       fail_mirror_loop();
+  }
+
+  // The first copy only puts keys, because the destination may have other writers.
+  void warn_of_existing_keys() {
+    pb::RangeRequest request;
+    request.set_key(to_prefix_.empty() ? std::string(1, '\0') : to_prefix_);
+    request.set_range_end(to_prefix_.empty() ? request.key() : prefix_end(to_prefix_));
+    request.set_count_only(true);
+    pb::RangeResponse existing;
+    if (to_.call<pb::KV>(&pb::KV::Stub::Range, request, &existing, true).ok() && existing.count() > 0)
+      fprintf(stderr,
+              "Warning: the destination already has %s with this prefix. Keys that were deleted from the source while "
+              "no mirror was running stay there. Delete the prefix first, or resume with --rev\n",
+              format_count(existing.count(), "key").c_str());
   }
 
   // The state at one revision, page by page.

@@ -70,8 +70,8 @@ struct Archived {
   std::map<std::string, mvccpb::KeyValue> keys;
 };
 
-// Returns 0 if the cluster has none. For etcd, the cluster ID stands for the timeline.
-uint64_t own_timeline(Client& client) {
+// For etcd, the cluster ID stands for the timeline.
+state::Ancestry own_ancestry(Client& client) {
   using fairleadpb::Replication;
   fairleadpb::ReplicationStatus reply;
   const grpc::Status status =
@@ -79,27 +79,17 @@ uint64_t own_timeline(Client& client) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
     pb::MemberListResponse members;
     must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &members, true));
-    return members.header().cluster_id();
+    if (members.header().cluster_id() == 0) return {};  // a gRPC proxy
+    return {{.id = members.header().cluster_id()}};
   }
   must(status);
-  return reply.timelines().empty() ? 0 : reply.timelines().rbegin()->id();
+  return replicator::ancestry_of(reply);
 }
 
-Result<Archived> read_archived(Context& c, Client& client) {
-  archive::Goal goal = goal_of(c);
-  const backup::Location location = open_location(c, c.text("from-archive"));
-  archive::Catalog catalog(*location.store);
-  ASSIGN_OR_RETURN(const auto generations, find_generations(catalog, location, c.text("backup-name")));
-  // Other timelines serve only the points before the cluster's own began.
-  const uint64_t own = goal.timeline != 0 ? goal.timeline : own_timeline(client);
-  for (const archive::Generation& g : generations)
-    if (g.timeline == own && g.base() != nullptr &&
-        (goal.time_ms >= g.first_ms() || goal.revision >= g.first_revision()))
-      goal.timeline = own;
-  ASSIGN_OR_RETURN(const archive::Replay replay, archive::Replay::open(catalog, generations, goal, encryption_key(c)));
+Result<Archived> read_prefix(const archive::Replay& replay, const std::string& prefix, archive::Point& point) {
   Archived out;
   size_t bytes = 0;
-  const archive::KeyVisitor collect = [&, prefix = c.text("prefix")](const mvcc::KeyRecord& record) {
+  const archive::KeyVisitor collect = [&](const mvcc::KeyRecord& record) {
     if (!record.key.starts_with(prefix)) return Status();
     const std::string key(record.key);
     if (const auto old = out.keys.extract(key)) bytes -= key.size() + old.mapped().value().size();
@@ -114,10 +104,41 @@ Result<Archived> read_archived(Context& c, Client& client) {
                : invalid_argument(
                      "the prefix exceeds 1 GiB. Nothing was written. Roll back narrower prefixes one at a time");
   };
-  ASSIGN_OR_RETURN(const archive::Point point, replay.read(collect));
-  report_point(*location.store, replay.generation(), goal, point);
+  ASSIGN_OR_RETURN(point, replay.read(collect));
   out.revision = point.revision;
   return out;
+}
+
+struct PrefixRestorer final : archive::Restorer {
+  PrefixRestorer(const backup::Store& from, std::string wanted) : store(from), prefix(std::move(wanted)) {}
+
+  Status restore(const backup::Candidate&, const Limits&) override {
+    return internal_error("a rollback reads no snapshot");
+  }
+  Status restore(const archive::Replay& replay, const Limits& limits) override {
+    archive::Point point;
+    ASSIGN_OR_RETURN(archived, read_prefix(replay, prefix, point));
+    RETURN_IF_ERROR(archive::check_revision(point, limits));
+    report_point(store, replay, point);
+    return {};
+  }
+  void log(const std::string& message) override { fprintf(stderr, "%s\n", message.c_str()); }
+
+  const backup::Store& store;
+  const std::string prefix;
+  Archived archived;
+};
+
+Result<Archived> read_archived(Context& c, Client& client) {
+  const backup::Location location = open_location(c, c.text("from-archive"));
+  archive::Catalog catalog(*location.store);
+  ASSIGN_OR_RETURN(archive::Listing listing, archive::read_archives(catalog, location, c.text("backup-name")));
+  const archive::Contents contents = archive::make_contents(*location.store, std::move(listing), {});
+  archive::Recovery recovery = recovery_of(c, location, contents, encryption_key(c));
+  recovery.cluster = own_ancestry(client);
+  PrefixRestorer restorer(*location.store, c.text("prefix"));
+  RETURN_IF_ERROR(archive::recover(catalog, contents, recovery, restorer));
+  return std::move(restorer.archived);
 }
 
 struct Plan {

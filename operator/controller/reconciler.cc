@@ -160,7 +160,7 @@ std::optional<std::string> Reconciler::remembered() const {
     for (const auto& [member, ms] : memory.member_size_written_ms) add(member, ms);
     for (const auto& [action, refused] : memory.refused) {
       add(action + refused.text, refused.until_ms);
-      add("pause", refused.pause_ms);
+      add("pause", refused.backoff.last());
     }
   }
   return text;
@@ -273,8 +273,7 @@ void Reconciler::remember_refusal(const plan::Action& action, const Status& stat
   const std::string name = plan::describe(action.change);
   if (memory->refused.size() >= kRefusedMax && memory->refused.count(name) == 0) memory->refused.clear();
   Memory::Refused& refused = memory->refused[name];
-  refused.pause_ms = std::min(std::max(kRefusalMinMs, 2 * refused.pause_ms), kRefusalMaxMs);
-  refused.until_ms = now_ms + refused.pause_ms;
+  refused.until_ms = now_ms + refused.backoff.next();
   refused.text = name + " was refused: " + std::string(status.message());
 }
 

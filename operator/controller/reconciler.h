@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "base/backoff.h"
 #include "base/status.h"
 #include "operator/controller/backup_reconciler.h"
 #include "operator/controller/observe.h"
@@ -77,7 +78,7 @@ class Reconciler {
     struct Refused {
       std::string text;
       int64_t until_ms = 0;
-      int64_t pause_ms = 0;
+      Backoff<int64_t> backoff{kRefusalMinMs, kRefusalMaxMs};
     };
     std::map<std::string, Refused> refused;  // by plan::describe()
     // What the last round saw when nothing was to be done, and how many events had come until then.

@@ -1,10 +1,11 @@
-// Exponential backoff with jitter. No clock: it only says how long to wait. Deterministic from its seed.
+// A backoff with its own random numbers for the jitter. Deterministic from its seed.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <random>
+
+#include "base/backoff.h"
 
 namespace fairlead::kube {
 
@@ -16,25 +17,15 @@ struct BackoffOptions {
 // Not thread-safe.
 class Backoff {
  public:
-  Backoff(BackoffOptions options, uint64_t seed) : options_(options), random_(seed) {}
+  Backoff(BackoffOptions options, uint64_t seed) : backoff_(options.first, options.max), random_(seed) {}
 
-  // Half of the nominal delay is fixed, half random: waiters spread, and none is immediate.
-  std::chrono::milliseconds next() {
-    const int64_t nominal = nominal_ms(failures_++);
-    std::uniform_int_distribution<int64_t> jitter(0, std::max<int64_t>(nominal / 2, 0));
-    return std::chrono::milliseconds(nominal - nominal / 2 + jitter(random_));
-  }
-  void reset() { failures_ = 0; }
-  int failures() const { return failures_; }
+  std::chrono::milliseconds next() { return backoff_.next_with_jitter(random_()); }
+  void reset() { backoff_.reset(); }
+  int64_t failures() const { return backoff_.failures(); }
 
  private:
-  int64_t nominal_ms(int failures) const {
-    const int64_t doubled = options_.first.count() << std::min(failures, 20);
-    return std::min<int64_t>(doubled, options_.max.count());
-  }
-  BackoffOptions options_;
+  fairlead::Backoff<std::chrono::milliseconds> backoff_;
   std::mt19937_64 random_;
-  int failures_ = 0;
 };
 
 }  // namespace fairlead::kube

@@ -3,6 +3,8 @@
 #include <iostream>
 #include <thread>
 
+#include "base/backoff.h"
+
 namespace fairlead::kubectl {
 
 namespace {
@@ -31,7 +33,7 @@ Result<Exit> wait_for(kube::Api& api, const Gvr& gvr, Json& object, std::chrono:
                       const Check& check) {
   const auto start = std::chrono::steady_clock::now();
   std::string printed;
-  for (auto pause = 20ms;; pause = std::min(pause * 2, 1000ms)) {
+  for (Backoff backoff(20ms, 1000ms);;) {
     ASSIGN_OR_RETURN(Progress progress, poll(api, gvr, object, check));
     if (progress.done) return Exit::kOk;
     if (progress.text.empty()) progress.text = "waiting for the operator";
@@ -39,7 +41,7 @@ Result<Exit> wait_for(kube::Api& api, const Gvr& gvr, Json& object, std::chrono:
     if (progress.text != printed) std::cerr << "[" << elapsed / 1s << "s] " << progress.text << "\n";
     printed = progress.text;
     if (timeout != 0s && elapsed >= timeout) break;
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(backoff.next());
   }
   std::cerr << "error: timed out, but the request is not cancelled. Follow it with: kubectl get -n "
             << kube::namespace_of(object) << " " << reference(gvr, object) << " --watch\n";

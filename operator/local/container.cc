@@ -8,7 +8,7 @@ namespace {
 using std::chrono::seconds;
 
 // Shorter than the kubelet's 10 s to 5 min, because local mode is interactive.
-constexpr seconds kBackOffMin{1}, kBackOffMax{30}, kBackOffReset{60};
+constexpr seconds kBackOffReset{60};
 constexpr uintmax_t kLogBytesMax = 10 << 20;
 
 Status keep_previous_log(const Path& log, const Path& previous) {
@@ -104,10 +104,10 @@ void Container::on_exit(int exit_code, const std::string& message) {
     return;
   }
   last_state_ = state_;
-  if (Clock::now() - start_at_ > kBackOffReset) back_off_ = seconds(0);
-  set_waiting("CrashLoopBackOff", "back-off " + std::to_string(back_off_.count()) + "s restarting failed container",
-              back_off_);
-  back_off_ = std::clamp(back_off_ * 2, kBackOffMin, kBackOffMax);
+  if (Clock::now() - start_at_ > kBackOffReset) back_off_.reset();
+  const seconds pause = back_off_.last();  // The first restart is immediate.
+  set_waiting("CrashLoopBackOff", "back-off " + std::to_string(pause.count()) + "s restarting failed container", pause);
+  back_off_.next();
 }
 
 void Container::set_waiting(const char* reason, std::string_view message, Clock::duration time) {

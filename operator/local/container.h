@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "base/backoff.h"
 #include "operator/local/command.h"
 #include "operator/local/probe.h"
 
@@ -49,7 +50,8 @@ class Container {
   std::optional<int> final_exit_code_;
   int starts_ = 0;
   bool started_ = false, ready_ = false;  // the results of the startup and readiness probes
-  std::chrono::seconds back_off_{0};
+  static constexpr std::chrono::seconds kBackOffMin{1}, kBackOffMax{30};
+  Backoff<std::chrono::seconds> back_off_{kBackOffMin, kBackOffMax};
   Clock::time_point start_at_;                // the earliest time to start the next process
   std::optional<Clock::time_point> kill_at_;  // when the grace period ends
 };

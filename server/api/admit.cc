@@ -57,11 +57,12 @@ Status Admission::check_method_allowed(std::string_view path) const {
   FAILPOINT(afterIsMemberExist);
   if (is_fenced(node_) && !served_when_fenced(path)) return state::err_fenced();
   const state::Replication& replication = node_.state().replication();
-  if (!replication.readable() && (uses_keys(path) || (replication.standby.seeding && path == kSnapshotMethod)))
+  if (!replication.readable() && (uses_keys(path) || (!replication.has_complete_copy() && path == kSnapshotMethod)))
     return replication.rejection();
   if (!node_.is_learner()) return {};
   bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
                 path.starts_with("/fairleadpb.Browse/") || path.starts_with("/fairleadpb.Diagnostics/") ||
+                path == "/fairleadpb.Replication/Status" ||
                 path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
   return served ? Status() : node::err_not_for_learner();
 }

@@ -22,6 +22,15 @@ fairleadpb::ReplicationStatus replication_status(node::Node& node, const net::Se
     added.set_branch_revision(timeline.branch_revision);
     added.set_forced(timeline.forced);
   }
+  for (const state::Branch& branch : state.provenance().ancestry) {
+    if (state.provenance().timeline() == 0) break;
+    fairleadpb::Branch& added = *out.add_ancestry();
+    added.set_id(branch.id);
+    added.set_origin(static_cast<fairleadpb::Branch::Origin>(branch.origin));
+    added.set_branch_revision(branch.branch_revision);
+    added.set_start_revision(branch.start_revision);
+    added.set_began_ms(branch.began_ms);
+  }
   out.set_switchover(r.switchover);
   out.set_target(r.target);
   out.set_verified(r.verified);
@@ -70,6 +79,7 @@ Status serve_changes(const Service& service, const net::CallRef& call, const fai
   node::Node& node = service.node();
   RETURN_IF_ERROR(node.roles().check_feature_level());
   if (in.revision() < 0 || in.sub_revision() < 0) return invalid_argument("the position must not be negative");
+  node.timelines().note_reader(in.name().size() <= state::kReaderNameBytesMax ? in.name() : "");
   node.changes().read({in.reader(),
                        {in.revision(), in.sub_revision()},
                        in.base_revision(),
@@ -117,7 +127,11 @@ Status serve_role_change(const Service& service, const net::CallRef& call, const
   node::Node& node = service.node();
   RETURN_IF_ERROR(node.roles().check_feature_level());
   if (!fairleadpb::ChangeRoleRequest::Action_IsValid(in.action())) return invalid_argument("unknown action");
-  if (std::cmp_greater(in.timelines_size(), state::kTimelinesMax)) return invalid_argument("too many timelines");
+  if (std::cmp_greater(in.timelines_size(), state::kTimelinesMax) ||
+      std::cmp_greater(in.ancestry_size(), state::kAncestryMax))
+    return invalid_argument("too many timelines");
+  if (in.action() == fairleadpb::ChangeRoleRequest::DRILL && node.state().feature_level() < state::kLevelAncestry)
+    return failed_precondition("a drill needs feature level 8: upgrade and start all members of the standby");
   state::RoleChange change{static_cast<state::RoleChange::Action>(in.action()),
                            in.epoch(),
                            in.id(),
@@ -127,6 +141,11 @@ Status serve_role_change(const Service& service, const net::CallRef& call, const
                            in.election_timeout_ms()};
   for (const fairleadpb::Timeline& t : in.timelines())
     change.timelines.push_back({t.id(), t.branch_revision(), t.forced()});
+  for (const fairleadpb::Branch& b : in.ancestry())
+    change.ancestry.push_back(
+        {b.id(), static_cast<state::Origin>(b.origin()), b.branch_revision(), b.start_revision(), b.began_ms()});
+  if (std::ranges::count(change.timelines, 0, &state::Timeline::id) > 0)
+    return invalid_argument("a timeline must have an ID");
   RETURN_IF_ERROR(node.state().replication_after(change).status());
   if (in.dry_run()) {
     reply_with_status(node, call)(Status());
@@ -160,7 +179,13 @@ net::UnaryMethod linearizable(const Service& service,
 }  // namespace
 
 void ReplicationService::add_routes(net::Router& router) {
-  router.add_unary("/fairleadpb.Replication/Status", linearizable(*this, serve_status));
+  router.add_unary("/fairleadpb.Replication/Status",
+                   [this, with_barrier = linearizable(*this, serve_status)](const net::CallRef& call, const Bytes& in) {
+                     fairleadpb::ReplicationStatusRequest request;
+                     if (!parse(in, request).is_ok() || !request.serializable()) return with_barrier(call, in);
+                     if (const Status status = serve_status(*this, call, request); !status.is_ok())
+                       call->finish(status);
+                   });
   router.add_unary("/fairleadpb.Replication/ReadChanges", linearizable(*this, serve_changes));
   router.add_unary("/fairleadpb.Replication/ReadMetadata", linearizable(*this, serve_metadata));
   router.add_unary("/fairleadpb.Replication/Apply", linearizable(*this, serve_apply));
@@ -173,6 +198,15 @@ void add_replication_metrics(telemetry::Page& page, const node::Node& node) {
   page.gauge("fairlead_replication_info",
              "Always 1. The labels have the cluster's role (primary, standby or demoted) and timeline.", 1,
              {{"role", std::string(state::role_name(r.role))}, {"timeline", hex(r.timeline())}});
+  const state::Ancestry& ancestry = node.state().provenance().ancestry;
+  if (state::timeline_of(ancestry) != 0)
+    page.gauge(
+        "fairlead_timeline_info", "Always 1. The labels have the timeline of the cluster's data and its origin.", 1,
+        {{"timeline", hex(ancestry.back().id)}, {"origin", std::string(state::origin_name(ancestry.back().origin))}});
+  for (const auto& [name, seen_ms] : node.state().readers())
+    page.gauge("fairlead_replication_reader_last_seen_timestamp_seconds",
+               "When a standby or an archiver last read from this primary. It is updated every 20 s.",
+               static_cast<double>(seen_ms) / 1000, {{"reader", name}});
   page.gauge("fairlead_replication_seeding", "1 while this standby receives a full copy of its source.",
              r.standby.seeding ? 1 : 0);
   page.gauge("fairlead_replication_lag_revisions",

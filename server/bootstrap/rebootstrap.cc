@@ -40,7 +40,8 @@ bool is_internal_entry(const raft::Entry& entry) {
   Result<state::Envelope> envelope = state::decode_envelope(entry.data.view());
   if (!envelope.is_ok()) return false;
   constexpr uint8_t kInternalKinds[] = {state::kEntryAttributes,   state::kEntryVersion, state::kEntryProbe,
-                                        state::kEntryFeatureLevel, state::kEntryTerm,    state::kEntryMemory};
+                                        state::kEntryFeatureLevel, state::kEntryTerm,    state::kEntryMemory,
+                                        state::kEntryTimeline};
   return std::find(std::begin(kInternalKinds), std::end(kInternalKinds), envelope->kind) != std::end(kInternalKinds);
 }
 

@@ -54,7 +54,12 @@ void judge_answers(const Survey& s, Findings& out) {
                    "is a gRPC proxy, which hides the members; only one of them was checked",
                    "pass the members' client URLs in --endpoints"});
   for (const MemberView& v : s.strangers) {
-    if (v.answers && v.status.header().cluster_id() == s.cluster_id)
+    if (!v.same_ids_as.empty())
+      out.push_back({"cluster-id", Level::kFail, v.endpoint,
+                     "is a separate cluster from " + v.same_ids_as + ", although both have the same IDs",
+                     "if they should be one cluster, stop the clients, and restore every member from the same snapshot "
+                     "with its own --name and --initial-advertise-peer-urls and the full --initial-cluster"});
+    else if (v.answers && v.status.header().cluster_id() == s.cluster_id)
       out.push_back({"members", Level::kWarn, v.endpoint, "is not in the cluster's list of members",
                      "if it was removed, stop it and drop it from --endpoints"});
     else if (v.answers)

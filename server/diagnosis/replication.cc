@@ -1,5 +1,7 @@
 #include "server/diagnosis/replication.h"
 
+#include "base/text.h"
+#include "base/time.h"
 #include "base/units.h"
 
 namespace fairlead::diagnosis {
@@ -11,12 +13,35 @@ std::string ReplicationView::text() const {
   return out;
 }
 
-std::optional<ReplicationView> replication_of(const Survey& survey) {
+namespace {
+
+const MemberView* most_current_member(const Survey& survey) {
   const MemberView* newest = nullptr;
   for (const MemberView& member : survey.members) {
     if (!member.metrics || !member.metrics->has("fairlead_replication_info")) continue;
     if (newest == nullptr || member.status.raftappliedindex() > newest->status.raftappliedindex()) newest = &member;
   }
+  return newest;
+}
+
+// The primary remembers its standbys and archivers for a week.
+void check_readers(const Metrics& metrics, Findings& out) {
+  constexpr double kSilenceWarnSeconds = 60, kRetentionSeconds = 7 * 24 * 3600;
+  for (auto sample : metrics.all("fairlead_replication_reader_last_seen_timestamp_seconds")) {
+    const double silence = metrics.value("fairlead_unix_time_seconds") - sample.value;
+    if (silence < kSilenceWarnSeconds || silence > kRetentionSeconds) continue;
+    out.push_back({"replication", Level::kWarn, "",
+                   "the reader " + go_quote(sample.labels["reader"]) + " has not read any changes for " +
+                       format_duration(static_cast<int64_t>(silence) * 1'000'000'000),
+                   "check that its 'replicate' or 'snapshot archive' is running; if you have retired it, this warning "
+                   "ends after 7 days"});
+  }
+}
+
+}  // namespace
+
+std::optional<ReplicationView> replication_of(const Survey& survey) {
+  const MemberView* newest = most_current_member(survey);
   if (newest == nullptr) return std::nullopt;
   const Metrics& metrics = *newest->metrics;
   Metrics::Labels labels = metrics.all("fairlead_replication_info").front().labels;
@@ -40,6 +65,7 @@ void check_replication(const Survey& survey, Findings& out) {
   else if (view->lag_seconds > kLagWarnSeconds)
     advice = "check that 'replicate' is running and can reach both clusters";
   out.push_back({"replication", advice.empty() ? Level::kOk : Level::kWarn, "", view->text(), advice});
+  if (view->role == "primary") check_readers(*most_current_member(survey)->metrics, out);
 }
 
 }  // namespace fairlead::diagnosis

@@ -35,6 +35,7 @@ struct MemberView {
   bool listed = false;   // the cluster knows it
   pb::Member member;     // if so
   std::string endpoint;  // where it was asked; "" where it has no address yet
+  std::string same_ids_as;  // the endpoint of a separate cluster that has the same cluster ID and member ID
 
   bool answers = false;
   std::string error;          // why not

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/backoff.h"
+
 namespace fairlead::discovery {
 
 Rendezvous::Rendezvous(const io::World& world, std::unique_ptr<Registry> registry, std::optional<Candidate> candidate,
@@ -137,8 +139,9 @@ void Rendezvous::failed(Step step, const Status& error) {
   ++failures_;
   io::Nanos pause = 0;
   if (failures_ % registry_->endpoints() == 0) {
-    pause = kBackoffMin;
-    for (size_t rounds = failures_ / registry_->endpoints(); rounds > 1 && pause < kBackoffMax; --rounds) pause *= 2;
+    Backoff backoff(kBackoffMin, kBackoffMax);
+    for (size_t rounds = failures_ / registry_->endpoints(); rounds > 0 && pause < kBackoffMax; --rounds)
+      pause = backoff.next();
   }
   const char* reason = step == Step::kRead       ? "cluster status check"
                        : step == Step::kRegister ? "register member itself"

@@ -4,9 +4,11 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "server/import/ancestry.h"
 #include "server/import/v2_bucket.h"
 #include "server/mvcc/history_limits.h"
 #include "server/mvcc/lease.h"
+#include "server/mvcc/mix.h"
 #include "server/state/alarm.h"
 #include "server/state/feature_level.h"
 #include "server/state/version.h"
@@ -77,7 +79,6 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
     RETURN_IF_ERROR(remove_segments());
     RETURN_IF_ERROR(write_keys());
   }
-  RETURN_IF_ERROR(write_side(state, identity.applied));
   report_.compact_revision = state.compact_revision;
   report_.revision = std::max({report_.revision, last_.main, state.compact_revision});
   report_.revision_before_bump = report_.revision;
@@ -85,6 +86,13 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
     report_.revision = std::max(report_.revision + static_cast<int64_t>(bump), min_revision);
     report_.compact_revision = report_.revision;
   }
+  if (report_.revision_before_bump > revision_max_) {
+    RETURN_IF_ERROR(remove_segments());
+    return invalid_argument("the snapshot is at revision " + std::to_string(report_.revision_before_bump) +
+                            ", but a later timeline abandoned the revisions after " + std::to_string(revision_max_) +
+                            ". Pass the URL of the backup that you want");
+  }
+  RETURN_IF_ERROR(write_side(state, identity.applied));
 
   storage::Manifest m;
   m.shared.feature_level = v2_ != nullptr ? state::kLevelV2 : state::kLevelFirst;
@@ -112,6 +120,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
 Status DirectoryWriter::write_keys() {
   report_.records = 0;
   last_ = {};
+  hash_ = 0;
   dangling_.clear();
   if (records_ != nullptr) {
     report_.revision = records_->revision;
@@ -158,6 +167,7 @@ Status DirectoryWriter::add_key_record(const mvcc::KeyRecord& record) {
   record_.clear();
   mvcc::append_key_record(record_, record);
   ++report_.records;
+  hash_ = mvcc::mix_bytes(hash_, record_);
   return add_record(storage::SegmentKind::kKeys, record_);
 }
 
@@ -182,6 +192,9 @@ void DirectoryWriter::note_lease(const mvcc::KeyRecord& record) {
 Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) {
   uint64_t n = 0;
   auto add = [&](mvcc::SideKind kind, std::string_view id, std::string_view payload) {
+    // The members of a cluster may differ in the remaining TTL of a lease.
+    if (kind != mvcc::SideKind::kNode && kind != mvcc::SideKind::kAlarm)
+      hash_ = mvcc::mix_bytes(mvcc::mix_bytes(hash_, id), kind == mvcc::SideKind::kLease ? "" : payload);
     record_.clear();
     mvcc::append_side_record(record_, {{applied.value, n++}, 0, kind, id, payload});
     return add_record(storage::SegmentKind::kSide, record_);
@@ -222,7 +235,25 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
     report_.v2_nodes = v2_->tree().nodes();
     report_.v2_index = v2_->tree().index();
   }
+  if (origin_)
+    RETURN_IF_ERROR(add(mvcc::SideKind::kNode, state::kAncestryRecordId, state::encode_provenance(provenance(state))));
   return close_segment();
+}
+
+// Releases before feature level 8 ignore this record, so the directory does not need that level.
+state::Provenance DirectoryWriter::provenance(const bolt::EtcdState& state) {
+  state::Provenance out{.ancestry = read_ancestry(state, report_.revision_before_bump)};
+  if (out.ancestry.empty() || origin_ == state::Origin::kImport) out.ancestry = parent_;
+  report_.parent_timeline = out.timeline();
+  state::add_branch(out.ancestry, {0, *origin_, report_.revision_before_bump, report_.revision});
+  // Imported members continue etcd's Raft log from different indexes, so their data need not be equal.
+  out.imported = origin_ == state::Origin::kImport;
+  if (out.imported) return out;
+  out.restored_revision = report_.revision_before_bump;
+  for (const int64_t revision : {report_.revision_before_bump, report_.revision, report_.compact_revision})
+    hash_ = mvcc::mix(hash_, static_cast<uint64_t>(revision));
+  out.restored_hash = mvcc::mix(hash_, report_.parent_timeline) | 1;
+  return out;
 }
 
 Status DirectoryWriter::add_record(storage::SegmentKind kind, std::string_view record) {

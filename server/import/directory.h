@@ -50,6 +50,12 @@ class DirectoryWriter {
   Result<Report> write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump, int64_t min_revision = 0);
   // Before write(). With any, the directory begins at the feature level kLevelKeep.
   void set_limits(LimitList limits) { limits_ = std::move(limits); }
+  // Before write(). Records that the cluster's next timeline is derived from `parent`, or from the snapshot's ancestry.
+  void set_origin(state::Origin origin, state::Ancestry parent, int64_t revision_max = INT64_MAX) {
+    origin_ = origin;
+    parent_ = std::move(parent);
+    revision_max_ = revision_max;
+  }
   // Takes the keys from `records` instead, and stores these encoded limits unchanged.
   void set_records(const Records* records, std::map<std::string, std::string> limits) {
     records_ = records;
@@ -63,6 +69,7 @@ class DirectoryWriter {
   void note_limit(const mvcc::KeyRecord& record);
   void note_lease(const mvcc::KeyRecord& record);
   Status write_side(const bolt::EtcdState& state, Index applied);
+  state::Provenance provenance(const bolt::EtcdState& state);
   Status add_record(storage::SegmentKind kind, std::string_view record);
   Status close_segment();
   Status remove_segments();
@@ -76,6 +83,10 @@ class DirectoryWriter {
   std::map<std::string, std::string> limit_records_;
   const V2Records* v2_;  // null: none
   Report report_;
+  std::optional<state::Origin> origin_;
+  state::Ancestry parent_;
+  int64_t revision_max_ = INT64_MAX;
+  uint64_t hash_ = 0;  // of the data that all members of a cluster must have in common
   std::set<int64_t> leases_;
   std::map<std::string, mvcc::Position, std::less<>> dangling_;  // newest record of a key: its lease is not there
   std::set<mvcc::Position> detach_;                              // records to be written without their lease

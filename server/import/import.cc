@@ -188,6 +188,7 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args,
   RETURN_IF_ERROR(world.disk->make_dirs(args.data_dir));
   DirectoryWriter writer(world, args.data_dir, content.reader.get(), content.v2, args.wal_dir);
   writer.set_limits(std::move(limits));
+  writer.set_origin(args.origin, args.parent, args.revision_max);
   writer.set_records(records, std::move(content.limit_records));
   ASSIGN_OR_RETURN(Report report, writer.write(identity, content.state, args.bump_revision, args.min_revision));
   RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.data_dir)));

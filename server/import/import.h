@@ -19,6 +19,7 @@
 #include "server/bolt/reader.h"
 #include "server/io/io.h"
 #include "server/mvcc/record.h"
+#include "server/state/ancestry.h"
 
 namespace fairlead::import {
 
@@ -34,6 +35,7 @@ struct Report {
   uint64_t keys_detached = 0;  // from leases that are not there
   uint64_t v2_nodes = 0;
   uint64_t v2_index = 0;  // 0: no v2 tree
+  uint64_t parent_timeline = 0;  // 0: unknown
 };
 
 // etcdutl snapshot restore: the same arguments, the same checks, the same errors.
@@ -51,6 +53,9 @@ struct RestoreArgs {
   int64_t min_revision = 0;  // raises a bump that would end below it
   bool reset_auth = false;   // no users, no roles, authentication off; in both APIs
   bool disarm = false;       // no alarms
+  state::Origin origin = state::Origin::kRestore;
+  state::Ancestry parent = {};  // the ancestry of the data, if the snapshot itself has none
+  int64_t revision_max = INT64_MAX;  // The restore fails if the snapshot has a later revision.
   bolt::OnRead on_read;      // for progress: the file is read twice at least
 };
 // Data from the change stream (docs/formats/change-stream.md).

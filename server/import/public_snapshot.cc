@@ -4,12 +4,14 @@
 #include <limits>
 
 #include "base/codec.h"
+#include "server/import/ancestry.h"
 #include "server/import/limit_list.h"
 #include "server/mvcc/history_limits.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/state/alarm.h"
 #include "server/state/membership.h"
+#include "server/state/replication.h"
 #include "server/state/version.h"
 
 namespace fairlead::import {
@@ -40,6 +42,11 @@ class Loader final : public mvcc::IndexLoader {
       side[{r.kind, std::string(r.id)}] = {r.position, std::string(r.payload)};
   }
 
+  const std::string* node_record(std::string_view id) const {
+    const auto it = side.find({mvcc::SideKind::kNode, std::string(id)});
+    return it == side.end() ? nullptr : &it->second.second;
+  }
+
   uint64_t v2_records = 0;
   std::vector<mvcc::Position> unreadable;
   std::map<std::pair<mvcc::SideKind, std::string>, std::pair<mvcc::SidePosition, std::string>> side;
@@ -59,6 +66,16 @@ Result<int64_t> read_limits(const Loader& loader, LimitList& limits) {
     floor = std::max(floor, limit.floor);
   }
   return floor;
+}
+
+// A standby that is being seeded again keeps its previous copy, and that copy's metadata, until the new one is complete.
+Result<int64_t> complete_revision(const Loader& loader, int64_t revision, int64_t compact_revision) {
+  const std::string* record = loader.node_record(state::kReplicationRecordId);
+  if (record == nullptr) return revision;
+  ASSIGN_OR_RETURN(const state::Replication replication, state::decode_replication(*record));
+  if (!replication.standby.seeding) return revision;
+  if (replication.standby.complete_revision < std::max<int64_t>(compact_revision, 1)) return replication.rejection();
+  return replication.standby.complete_revision;
 }
 
 void add_lease(const mvcc::SideRecord& record, bolt::EtcdState& out) {
@@ -145,6 +162,11 @@ Status PublicSnapshot::load_state() {
   state_.term = manifest.applied_term.value;
   v2_ = V2BucketWriter(loader.v2_records);
   state_.fairlead["format"] = loader.v2_records > 0 ? kFormatWithV2 : kFormatPlain;
+  ASSIGN_OR_RETURN(revision_, complete_revision(loader, manifest.revision, state_.compact_revision));
+  if (const std::string* record = loader.node_record(state::kAncestryRecordId)) {
+    ASSIGN_OR_RETURN(const state::Provenance provenance, state::decode_provenance(*record));
+    add_ancestry(provenance.ancestry, revision_, state_);
+  }
   state_.fairlead["feature_level"] = std::to_string(manifest.feature_level);
   return {};
 }
@@ -181,7 +203,7 @@ Status PublicSnapshot::write_some(bolt::Writer& writer, size_t bytes) {
     done += record->key.size() + record->value.size() + sizeof(*record);
     while (unreadable_at_ < unreadable_.size() && unreadable_[unreadable_at_] < record->position) ++unreadable_at_;
     if (unreadable_at_ < unreadable_.size() && unreadable_[unreadable_at_] == record->position) continue;
-    write_key(writer, *record);
+    if (record->position.main <= revision_) write_key(writer, *record);
   }
   return {};
 }

@@ -46,6 +46,7 @@ class PublicSnapshot {
   storage::PinReader reader_;
   const bool compacted_;
   bolt::EtcdState state_;
+  int64_t revision_ = 0;  // of a standby that is being seeded again: that of its previous copy
   V2BucketWriter v2_{0};
   std::vector<mvcc::Position> unreadable_;  // sorted; those that compaction has not reached
   size_t unreadable_at_ = 0;

@@ -106,7 +106,7 @@ void Survivor::apply_entries() {
     cold_.clear();
     entries_.pop_front();
   }
-  if (state_.replication().standby.seeding)
+  if (!state_.replication().has_complete_copy())
     return done_(failed_precondition(store_->dir() + " belongs to a standby that is being seeded, and is incomplete"));
   pin();
 }

@@ -46,7 +46,10 @@ class Survivor {
   };
   Result<Content> content();
 
-  int64_t revision() const { return state_.keyspace().revision(); }
+  int64_t revision() const {
+    const state::Replication::Standby& standby = state_.replication().standby;
+    return standby.seeding ? standby.complete_revision : state_.keyspace().revision();
+  }
   const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }  // non-key data, such as leases
   // Valid after replay(). If several members survive, choose the one with the highest last_term(), breaking ties by
   // last_index(). Its log has every entry that any of the survivors recorded as committed.

@@ -81,8 +81,9 @@ Result<TakenOver> take_over(const io::World& world, const TakeOverArgs& args) {
   const std::string log = args.wal_dir.empty() ? args.dir + "/log" : args.wal_dir;
   ASSIGN_OR_RETURN(const EtcdMemberData etcd, read_etcd_member(world, args, /*as_backup=*/false));
   RETURN_IF_ERROR(begin_import(*world.disk, args.dir, log));
-  Result<Report> report =
-      DirectoryWriter(world, args.dir, etcd.reader.get(), etcd.v2, log).write(etcd.identity, etcd.state, 0);
+  DirectoryWriter writer(world, args.dir, etcd.reader.get(), etcd.v2, log);
+  writer.set_origin(state::Origin::kImport, {{.id = etcd.identity.cluster.value}});  // as in an archive of etcd
+  Result<Report> report = writer.write(etcd.identity, etcd.state, 0);
   if (!report.is_ok()) {
     undo_import(*world.disk, args.dir, log);
     return report.status();

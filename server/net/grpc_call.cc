@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/proto_message.h"
+#include "base/text.h"
 #include "server/net/gzip.h"
 #include "server/net/h2_session.h"
 #include "server/net/reactor.h"
@@ -479,6 +481,20 @@ void GrpcCall::finish(const Status& status) {
   session_->mark_dirty();
 }
 
+// Returns a google.rpc.Status with the reason as an ErrorInfo, in base64. Returns "" for a status without a reason.
+static std::string encode_details(const Status& status) {
+  if (status.reason().empty()) return "";
+  std::string info, any, details;
+  put_proto_bytes(info, 1, status.reason());
+  put_proto_bytes(info, 2, "fairlead");
+  put_proto_bytes(any, 1, "type.googleapis.com/google.rpc.ErrorInfo");
+  put_proto_bytes(any, 2, info);
+  put_proto_number(details, 1, static_cast<uint64_t>(status.code()));
+  put_proto_bytes(details, 2, status.message());
+  put_proto_bytes(details, 3, any);
+  return base64(details);
+}
+
 void GrpcCall::submit_head() {
   static const nghttp2_nv kHead[] = {constant(":status", "200"), constant("content-type", "application/grpc"),
                                      constant("grpc-encoding", kGzip)};
@@ -490,10 +506,12 @@ void GrpcCall::submit_trailers_only(const Status& status, const char* http_statu
   head_sent_ = true;
   session_->on_data_sent();
   std::string message = percent_encode_message(status.message());
+  const std::string details = encode_details(status);
   nghttp2_nv fields[] = {copied(":status", http_status), constant("content-type", "application/grpc"),
                          constant("grpc-status", code_text(status.code())), copied("grpc-message", message),
-                         constant("grpc-accept-encoding", kGzip)};
-  size_t count = message.empty() ? 3 : unknown_encoding_ ? 5 : 4;
+                         details.empty() ? constant("grpc-accept-encoding", kGzip)
+                                         : copied("grpc-status-details-bin", details)};
+  size_t count = message.empty() ? 3 : unknown_encoding_ || !details.empty() ? 5 : 4;
   (void)nghttp2_submit_response(session_->h2(), stream_id_, fields, count, nullptr);
 }
 
@@ -513,8 +531,10 @@ void GrpcCall::submit_trailers() {
     return;
   }
   std::string message = percent_encode_message(status_.message());
-  nghttp2_nv fields[] = {constant("grpc-status", code_text(status_.code())), copied("grpc-message", message)};
-  (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, std::size(fields));
+  const std::string details = encode_details(status_);
+  nghttp2_nv fields[] = {constant("grpc-status", code_text(status_.code())), copied("grpc-message", message),
+                         copied("grpc-status-details-bin", details)};
+  (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, details.empty() ? 2 : 3);
 }
 
 // The trailers end the stream, not the last DATA frame.

@@ -4,7 +4,7 @@ fairlead_library(fairlead_node
   SOURCES lessor.cc log_writer.cc member_replacer.cc membership_changes.cc
   SOURCES memory_check.cc memory_monitor.cc space_monitor.cc stages.cc
   SOURCES node.cc
-  SOURCES change_feed.cc role_changes.cc
+  SOURCES change_feed.cc role_changes.cc timelines.cc
   SOURCES peer_calls.cc peer_gate.cc proposals.cc publisher.cc
   SOURCES range_stream.cc read_barrier.cc reads.cc recovery.cc removal.cc
   SOURCES repair.cc replica.cc roster.cc snapshot_install.cc snapshot_receiver.cc snapshot_senders.cc

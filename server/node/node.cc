@@ -141,6 +141,7 @@ void Node::on_soft_state(const raft::SoftState& soft) {
   if (soft.leader) proposals_.retry_submitted();
   if (leads && !led) {
     ++replica_->stats.elections_won;
+    if (removal_.forced()) timelines_.branch_after_quorum_recovery();
     histories_.propose_term_leader();
     lessor_.maybe_promote(soft);
   } else if (!leads && replica_->stopping && soft.leader.value != 0) {
@@ -159,6 +160,7 @@ void Node::housekeeping() {
   more |= watches_.hub().catching_up() && !installing();
   versions_.decide_version();
   versions_.raise_feature_level();
+  timelines_.start_if_missing();
   checkpointer_.serve_pins();
   space_.count_local_writes();
   checkpointer_.maybe_checkpoint();
@@ -312,6 +314,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       replacer_(*replica_, membership_),
       leadership_(*replica_, roster_),
       versions_(*replica_, proposals_, roster_, checkpointer_),
+      timelines_(*replica_, proposals_, versions_),
       publisher_(*replica_, proposals_),
       removal_(*replica_, roster_, publisher_, membership_),
       histories_(*replica_, proposals_, peer_calls_),

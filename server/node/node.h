@@ -44,6 +44,7 @@
 #include "server/node/snapshot_receiver.h"
 #include "server/node/snapshot_senders.h"
 #include "server/node/space_monitor.h"
+#include "server/node/timelines.h"
 #include "server/node/users.h"
 #include "server/node/v2_store.h"
 #include "server/node/version_monitor.h"
@@ -112,6 +113,7 @@ class Node {
   MemoryMonitor& memory() { return memory_; }
   Hasher& hasher() { return hasher_; }
   RoleChanges& roles() { return roles_; }
+  Timelines& timelines() { return timelines_; }
   ChangeFeed& changes() { return changes_; }
   PeerCalls& peer_calls() { return peer_calls_; }
 
@@ -198,6 +200,7 @@ class Node {
   MemberReplacer replacer_;
   Leadership leadership_;
   VersionMonitor versions_;
+  Timelines timelines_;
   Publisher publisher_;
   Removal removal_;
   HistoryGuard histories_;

@@ -108,6 +108,8 @@ peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
     hello.starts = replica_.start_guard->advertised_starts();
     hello.history = histories_.history();
   }
+  hello.restored_hash = replica_.state().provenance().restored_hash;
+  hello.restored_revision = replica_.state().provenance().restored_revision;
   return hello;
 }
 
@@ -154,6 +156,27 @@ peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   return validate_incarnation(unknown, state::Member());
 }
 
+// Restored members start with equal Raft logs, so Raft itself cannot notice that their data differs.
+peer::Verdict PeerGate::validate_restore(const peer::Hello& remote) const {
+  const state::Provenance& own = replica_.state().provenance();
+  if (own.restored_hash == 0 || remote.restored_hash == 0 || own.restored_hash == remote.restored_hash) return {};
+  // A peer whose cluster has run rejects this member itself, and can tell whether it has lost its data.
+  if (!remote.history.terms.empty() && histories_.history().terms.empty()) return {};
+  return {peer::Refusal::kRestore,
+          "members " + hex(replica_.id().value) + " and " + hex(remote.from.value) +
+              " were restored from different data, at revisions " + std::to_string(own.restored_revision) + " and " +
+              std::to_string(remote.restored_revision) +
+              ": restore every member from the same snapshot, or from the same --to-rev or --to-time of the archive, "
+              "with the same --bump-revision"};
+}
+
+// Returns whether this member was restored, and has been part of a quorum since then.
+bool PeerGate::is_in_restored_cluster() const {
+  const auto self = replica_.state().members().find(replica_.id());
+  return replica_.state().provenance().restored_hash != 0 && self != replica_.state().members().end() &&
+         self->second.started() && self->second.store == replica_.store->identity().store;
+}
+
 // A member that was added while this one was down may be the leader, or need this member's vote (Raft thesis, 4.1). The
 // term histories distinguish it from a member of the cluster that existed before --force-new-cluster.
 bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const {
@@ -171,6 +194,7 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
     return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
                                    " has already been bootstrapped: it previously used another data directory, so it "
                                    "cannot rejoin without its Raft log; remove it and add it again as a new member"};
+  if (peer::Verdict restore = validate_restore(remote); restore.refusal != Refusal::kNone) return restore;
   // The connected process keeps its place for as long as it responds.
   if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun)) {
     const std::string other = "another process of member " + hex(remote.from.value);
@@ -201,12 +225,19 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
 
 void PeerGate::on_refused(MemberId by, const peer::Verdict& handshake) {
   using peer::Refusal;
-  std::string text = "refused by peer " + hex(by.value) + ": " + handshake.text;
+  std::string text = "refused by peer " + hex(by.value) + ": " + handshake.text, hint;
   // An unknown peer may be left over from a former cluster with the same IDs.
   switch (roster_.members_to_come().contains(by) || removal_.is_removed(by) ? handshake.refusal : Refusal::kUnknown) {
     case Refusal::kRemoved:
       return removal_.on_local_removal_reported(text);
     case Refusal::kAmnesia:
+      // A member from before a restore has the same IDs if the token was reused. It must not stop the new cluster.
+      if (is_in_restored_cluster()) {
+        hint = "that peer has the data from before the restore: stop it, move its data directory away, and replace it";
+        break;
+      }
+      if (replica_.state().provenance().restored_hash != 0)
+        text += ". If the whole cluster is being restored, stop that peer instead, and start this member again";
       return replica_.fatal(data_loss(text));
     case Refusal::kOldStart:
       return refused_as_duplicate(text, by);
@@ -230,7 +261,7 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& handshake) {
                             hex(replica_.cluster_id().value) +
                             ": to join the peer's cluster, stop this member, remove the directory (created by a first "
                             "start with --initial-cluster-state new) and restart with --initial-cluster-state existing"
-                      : std::string()}});
+                      : hint}});
 }
 
 // If two processes run as one member, the peers keep the connected one. This process may merely have restarted before

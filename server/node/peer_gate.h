@@ -1,5 +1,6 @@
 // Validates peers during the handshake and filters their Raft messages. It rejects members of another cluster, removed
-// members, releases that are too old, members that lost their data, and duplicate processes of one member.
+// members, releases that are too old, members that lost their data or were restored from other data, and duplicate
+// processes of one member.
 #pragma once
 
 #include <functional>
@@ -42,6 +43,8 @@ class PeerGate {
   peer::Verdict validate(const peer::Hello& remote);
   // Returns whether to accept a peer that is not in `known`, because it may have been added while this member was down.
   bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
+  peer::Verdict validate_restore(const peer::Hello& remote) const;
+  bool is_in_restored_cluster() const;
   peer::Verdict validate_incarnation(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);

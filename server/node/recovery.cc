@@ -78,18 +78,36 @@ Status check_identity(const Config& config, const state::ClusterConfig& cluster,
           "member name changed",
           {{"local-member-id", hex(identity.member.value)}, {"old-name", it->second.name}, {"name", config.name}});
   }
+  return {};
+}
+
+// Compares the bootstrap flags with the members in the data directory, which take precedence.
+Status check_bootstrap_flags(const Config& config, const state::State& state, const storage::Identity& identity,
+                             io::Logger& logger) {
+  const state::MemberMap& members = state.members();
+  auto it = members.find(identity.member);
+  if (it == members.end()) return {};
+  const bool restored = state.provenance().restored_hash != 0 || state.provenance().imported;
+  if (config.initial_cluster_new && state.removed().empty() && members.size() == 1 && config.initial_cluster.size() > 1)
+    logger.warn(
+        "the data directory has a cluster of one member, so the other members in --initial-cluster are ignored; if it "
+        "was restored, restore it again with --name, --initial-cluster and --initial-advertise-peer-urls",
+        {{"data-dir", config.data_dir}, {"initial-cluster-size", config.initial_cluster.size()}});
   // IDs are derived from the token only at bootstrap, so it cannot be checked after a join or a membership change.
-  bool as_bootstrapped = config.initial_cluster_new && cluster.removed.empty();
+  bool as_bootstrapped = config.initial_cluster_new && state.removed().empty();
   if (as_bootstrapped && config.token_given && config.initial_cluster.contains(config.name)) {
     Result<state::MemberMap> wanted = state::bootstrap_members(config.initial_cluster, config.initial_cluster_token);
     MemberId own = state::bootstrap_member_id(config.initial_cluster.at(config.name), config.initial_cluster_token);
     // The same peer URLs under another token give another id: the directory is left over from another cluster.
     bool known = wanted.is_ok() &&
                  std::any_of(wanted->begin(), wanted->end(), [&](const auto& m) { return members.contains(m.first); });
-    if (wanted.is_ok() && !known && it->second.peer_urls == wanted->at(own).peer_urls)
-      return failed_precondition(
-          "the data directory " + config.data_dir + " belongs to cluster " + hex(identity.cluster.value) +
-          " which was created with a different --initial-cluster-token; use an empty directory for the new cluster");
+    if (!wanted.is_ok() || known || it->second.peer_urls != wanted->at(own).peer_urls) return {};
+    if (!restored)
+      return failed_precondition("the data directory " + config.data_dir + " belongs to cluster " +
+                                 hex(identity.cluster.value) +
+                                 " which was created with a different --initial-cluster-token; to use its data, pass "
+                                 "that token or none, and to create a new cluster, pass another --data-dir");
+    logger.info("ignoring --initial-cluster-token, because the restored or imported cluster has another one");
   }
   return {};
 }
@@ -125,6 +143,7 @@ Result<storage::RecoveredLog> Replica::recover() {
   storage::PinReader reader(*world.disk, store->dir(), store->pin());
   ASSIGN_OR_RETURN(auto keys, load_keyspace(config, reader));
   ASSIGN_OR_RETURN(state_, load_state(std::move(keys)));
+  RETURN_IF_ERROR(check_bootstrap_flags(config, state_, store->identity(), logger()));
   ASSIGN_OR_RETURN(start_guard, StartGuard::open(world, config.data_dir, id(), store->identity().start_counter,
                                                  config.accept_old_data));
   return std::move(opened.log);

@@ -54,7 +54,7 @@ void Repair::check_damage() {
     pause_apply(false);
   }
   bool fit = damages_.empty() && !has_corrupt_alarm(replica_.id());
-  fit ? void(transfer_backoff_ = kRepairPauseMin) : transfer_leadership();
+  fit ? transfer_backoff_.reset() : transfer_leadership();
   if (damages_.empty()) return;
   bool arriving = hooks_.receiving();
   if (apply_paused_until_ != 0 && now >= apply_paused_until_ && !arriving) {
@@ -76,8 +76,7 @@ void Repair::transfer_leadership() {
     if (to.value == 0 || p.match > most) std::tie(to, most) = std::pair(p.id, p.match);
   }
   if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return;
-  next_transfer_at_ = now + transfer_backoff_;
-  transfer_backoff_ = std::min(2 * transfer_backoff_, kRepairPauseMax);
+  next_transfer_at_ = now + transfer_backoff_.next();
   replica_.logger().warn("this leader's data is damaged; transferring leadership",
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
 }
@@ -121,10 +120,7 @@ void Repair::request_snapshot() {
                    });
 }
 
-void Repair::retry_later() {
-  next_request_at_ = replica_.now() + backoff_;
-  backoff_ = std::min(2 * backoff_, kRepairPauseMax);
-}
+void Repair::retry_later() { next_request_at_ = replica_.now() + backoff_.next(); }
 
 void Repair::log_no_source() {
   io::Nanos now = replica_.now();
@@ -184,7 +180,7 @@ void Repair::installed() {
                             {"name", replica_.name_of(last_source_)}});
   damages_.clear();
   next_request_at_ = 0;
-  backoff_ = kRepairPauseMin;
+  backoff_.reset();
 }
 
 }  // namespace fairlead::node

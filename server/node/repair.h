@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/backoff.h"
 #include "server/node/checkpointer.h"
 #include "server/node/peer_calls.h"
 #include "server/node/read_barrier.h"
@@ -90,10 +91,10 @@ class Repair {
   MemberId last_source_;
   bool source_responded_ = false;
   io::Nanos next_request_at_ = 0;
-  io::Nanos backoff_ = kRepairPauseMin;
+  Backoff<io::Nanos> backoff_{kRepairPauseMin, kRepairPauseMax};
   io::Nanos apply_paused_until_ = 0;  // 0 unless applying is paused
   io::Nanos next_transfer_at_ = 0;    // earliest time of the next leadership transfer
-  io::Nanos transfer_backoff_ = kRepairPauseMin;
+  Backoff<io::Nanos> transfer_backoff_{kRepairPauseMin, kRepairPauseMax};
   io::Nanos logged_no_source_at_ = 0;  // 0 if never logged
 };
 

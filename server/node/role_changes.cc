@@ -8,6 +8,8 @@ namespace fairlead::node {
 
 Status RoleChanges::check_feature_level() const {
   const uint32_t level = replica_.state().feature_level();
+  if (level >= state::kLevelAncestry && replica_.state().provenance().timeline() == 0)
+    return unavailable("the cluster is starting its first timeline");
   if (level >= state::kLevelReplication) return {};
   return unavailable("replication needs feature level " + std::to_string(state::kLevelReplication) +
                      ", but the cluster is at level " + std::to_string(level) +
@@ -17,7 +19,11 @@ Status RoleChanges::check_feature_level() const {
 void RoleChanges::change(state::RoleChange change, Done done) {
   change.random = replica_.world.random->next();
   change.time_ms = replica_.world.loop->wall_ms();
-  proposals_.propose_entry(state::kEntryRole, state::encode_role_change(change), OnFollower::kForward,
+  const bool with_ancestry = replica_.state().feature_level() >= state::kLevelAncestry;
+  std::string payload;
+  if (with_ancestry) put_lengthed(payload, state::encode_ancestry(change.ancestry));
+  proposals_.propose_entry(with_ancestry ? state::kEntryAncestryRole : state::kEntryRole,
+                           payload + state::encode_role_change(change), OnFollower::kForward,
                            [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
 }
 

@@ -60,7 +60,8 @@ uint32_t VersionMonitor::level_of(MemberId peer) const {
 // Compares with the applied level: an entry that is only appended may be lost with its leader.
 void VersionMonitor::raise_feature_level() {
   uint32_t level = replica_.config.feature_level;
-  if (!replica_.raft->is_leader() || replica_.stopping || level_proposed_ || replica_.state().feature_level() >= level)
+  if (!replica_.raft->is_leader() || replica_.stopping || level_proposed_ != 0 ||
+      replica_.state().feature_level() >= level)
     return;
   if (!roster_.pending().empty()) return;  // a new member counts too
   for (const auto& [id, member] : replica_.state().members()) {
@@ -69,9 +70,9 @@ void VersionMonitor::raise_feature_level() {
     level = std::min(level, replica_.transport->connected(id) ? level_of(id) : state::kLevelFirst);
   }
   if (level <= replica_.state().feature_level()) return;
-  level_proposed_ = true;
+  level_proposed_ = level;
   proposals_.propose_entry(state::kEntryFeatureLevel, state::encode_feature_level(level), OnFollower::kFail,
-                           [this](const Status&, const mvcc::ApplyResult*) { level_proposed_ = false; });
+                           [this](const Status&, const mvcc::ApplyResult*) { level_proposed_ = 0; });
 }
 
 void VersionMonitor::on_appended(const raft::Entry& entry) {

@@ -29,6 +29,7 @@ class VersionMonitor {
   void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }  // called on a peer handshake
   // Returns the feature level that peers must support, including an increase that is logged but not yet applied.
   uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
+  uint32_t proposed_level() const { return level_proposed_; }  // 0 unless this member's proposal is in progress
 
   // decide_version() and raise_feature_level() run once per event loop iteration and propose any change that is due.
   void decide_version();
@@ -51,7 +52,7 @@ class VersionMonitor {
   io::Nanos downgrade_check_at_ = 0;
   std::map<MemberId, uint32_t> peer_levels_;
   uint32_t appended_level_ = 0;  // the highest feature level in the local Raft log, applied or not
-  bool level_proposed_ = false;
+  uint32_t level_proposed_ = 0;
 };
 
 }  // namespace fairlead::node

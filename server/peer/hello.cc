@@ -58,6 +58,7 @@ std::string encode(const Hello& h) {
   for (size_t i = h.removed.size() - count; i < h.removed.size(); ++i) put_fixed(out, h.removed[i].value);
   put_lengthed(out, encode(h.starts));
   put_lengthed(out, encode_history(h.history));
+  if (h.restored_hash != 0) put_varints(out, h.restored_hash, h.restored_revision);
   return out;
 }
 
@@ -80,6 +81,7 @@ Result<Hello> decode_hello(std::string_view bytes) {
     ASSIGN_OR_RETURN(h.starts, decode_starts(in.lengthed()));
     ASSIGN_OR_RETURN(h.history, state::decode_history(in.lengthed()));
   }
+  if (in.ok() && !in.at_end()) in.varints(h.restored_hash, h.restored_revision);
   // Later releases may add fields behind these.
   if (!in.ok() || (h.kind != ChannelKind::kMessages && h.kind != ChannelKind::kSnapshot))
     return invalid_argument("malformed handshake from a peer");
@@ -104,6 +106,8 @@ std::string_view refusal_name(Refusal refusal) {
       return "started-again";
     case Refusal::kFormat:
       return "no-common-format";
+    case Refusal::kRestore:
+      return "restored-differently";
   }
   return "?";
 }

@@ -60,6 +60,9 @@ struct Hello {
   // Not there in a hello of release 0aa57c2, which ignores them.
   Starts starts;
   state::History history;
+  // What the sender was restored from (state::Provenance). Both are 0 if it has no such record.
+  uint64_t restored_hash = 0;
+  int64_t restored_revision = 0;
 };
 
 std::string encode(const Hello& hello);
@@ -74,6 +77,7 @@ enum class Refusal : uint8_t {
   kAmnesia = 5,   // `from` was known with another data directory: it lost what it acknowledged
   kOldStart = 6,  // a process that was started later on the same data is alive
   kFormat = 7,    // no common format
+  kRestore = 8,   // the two members were restored from different data
 };
 std::string_view refusal_name(Refusal refusal);
 

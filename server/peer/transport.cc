@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/backoff.h"
 #include "base/codec.h"
 #include "base/failpoint.h"
 #include "base/text.h"
@@ -22,7 +23,7 @@ struct Transport::Peer final : ChannelHandler {
   size_t next_snapshot_address = 0;  // retries take turns
   std::unique_ptr<Channel> channel;
   io::TimerId redial_timer = 0;
-  io::Nanos redial_pause = kRedialMin;
+  Backoff<io::Nanos> redial{kRedialMin, kRedialMax};
   io::Nanos alone_since = 0;  // no channel since then
   std::string told_error;     // in the log, since the last connection
   io::Nanos told_at = 0;
@@ -37,7 +38,7 @@ struct Transport::Peer final : ChannelHandler {
     return transport.callbacks_.judge(theirs);
   }
   void on_established(Channel&) override {
-    redial_pause = kRedialMin;
+    redial.reset();
     stats.connected_at = transport.world_.loop->now();
     stats.last_error.clear();
     told_error.clear();
@@ -192,15 +193,14 @@ void Transport::dial(Peer& peer) {
 
 void Transport::redial_later(Peer& peer) {
   if (!(self_ < peer.id)) return;
-  io::Nanos jitter = static_cast<io::Nanos>(world_.random->next() % static_cast<uint64_t>(peer.redial_pause / 2));
+  const io::Nanos pause = peer.redial.next_with_jitter(world_.random->next());
   world_.loop->cancel_timer(peer.redial_timer);
-  peer.redial_timer = world_.loop->add_timer(world_.loop->now() + peer.redial_pause / 2 + jitter, [this, id = peer.id] {
+  peer.redial_timer = world_.loop->add_timer(world_.loop->now() + pause, [this, id = peer.id] {
     auto it = peers_.find(id);
     if (it == peers_.end()) return;
     it->second->redial_timer = 0;
     dial(*it->second);
   });
-  peer.redial_pause = std::min(peer.redial_pause * 2, kRedialMax);
 }
 
 void Transport::adopt(std::unique_ptr<Channel> channel, MemberId from, bool remote) {

@@ -153,6 +153,7 @@ void Cluster::open(size_t member, const io::World& world) {
   m.world.net = m.tap.get();
   server_member::Settings settings;
   settings.node = config_of(member);
+  settings.api.auth.bcrypt_cost = 4;
   if (config_.v2) {
     settings.api_v2.enabled = m.program >= state::kLevelV2;
     m.world.loop = &loops_.emplace_back(world.loop, [this, member] { return wall_clock(member).unix_ns(now()); });

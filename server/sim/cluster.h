@@ -130,6 +130,8 @@ struct Counters {
   uint64_t switchovers = 0;
   uint64_t forced_promotions = 0;
   uint64_t reseeds = 0;
+  uint64_t archives_checked = 0;
+  uint64_t restores_checked = 0, restores_refused = 0;  // histories.h
   uint64_t faults() const {
     return kills + power_cuts + crash_points + partitions + clogs + resets + pauses + slow_disks + failed_syncs +
            transfers + failed_writes + full_disks + rotten_segments + rotten_logs + unreadable_blocks;
@@ -158,6 +160,8 @@ void for_each_counter(Counters& c, F&& f) {
   f("members removed", c.guests_removed), f("changes refused", c.changes_refused);
   f("replacements begun", c.replacements);
   f("switchovers", c.switchovers), f("forced promotions", c.forced_promotions), f("standbys seeded again", c.reseeds);
+  f("archives checked", c.archives_checked), f("restores checked", c.restores_checked);
+  f("restores refused", c.restores_refused);
   f("operations over gRPC", c.ops_bytes);
   f("reads of trimmed versions", c.reads_below_floor);
   f("early elections", c.early_elections), f("failovers limited", c.failovers_limited);

@@ -28,6 +28,7 @@ constexpr const char* kUsage =
     "       fairlead-sim --seed-list FILE          runs the regression seeds in FILE\n"
     "       fairlead-sim planted [NAME]            finds the planted bugs (build with -DFAIRLEAD_PLANTED=ON)\n"
     "       ... --replication                      runs only the scenario with standby clusters\n"
+    "       ... --histories                        runs only the sequences of backups, restores and promotions\n"
     "       ... --plant NAME                       runs with a planted bug (the same build)\n";
 
 struct Options {
@@ -85,7 +86,9 @@ Options parse(int argc, char** argv) {
     else if (flag == "--trace")
       options.trace = true;
     else if (flag == "--replication")
-      options.pool.only_replication = true;
+      options.pool.scenario = Scenario::kReplication;
+    else if (flag == "--histories")
+      options.pool.scenario = Scenario::kHistories;
     else if (flag == "planted")
       options.planted = true;
     else if (flag == "--help" || flag == "-h")
@@ -117,7 +120,8 @@ void plant(const std::string& name) {
 
 std::string replay_command(uint64_t seed, const std::string& planted, const PoolOptions& pool) {
   return "fairlead-sim --seed " + std::to_string(seed) + (planted.empty() ? "" : " --plant " + planted) +
-         (pool.only_replication ? " --replication" : "") + " --trace";
+         (pool.scenario == Scenario::kReplication ? " --replication" : "") +
+         (pool.scenario == Scenario::kHistories ? " --histories" : "") + " --trace";
 }
 
 void print_counters(Counters& counters) {
@@ -132,7 +136,7 @@ int replay(const Options& options) {
   set_check_handler([](const char* file, int line, const char* condition, const char* message) {
     std::fprintf(stderr, "check failed at %s:%d: %s: %s\n", file, line, condition, message);
   });
-  SeedResult result = run_seed(options.pool.first_seed, options.trace, options.pool.only_replication);
+  SeedResult result = run_seed(options.pool.first_seed, options.trace, options.pool.scenario);
   std::printf("seed %llu: %.1f simulated seconds, %llu events, hash %016llx\n",
               static_cast<unsigned long long>(options.pool.first_seed), result.simulated_seconds,
               static_cast<unsigned long long>(result.events), static_cast<unsigned long long>(result.hash));
@@ -165,7 +169,7 @@ int run_seeds(Options& options) {
   print_counters(result.counters);
   std::printf("%llu seeds ran twice\n", static_cast<unsigned long long>(result.compared));
   bool blind = false;
-  if (result.passed + result.failed >= kCountersJudgedFrom && !options.pool.only_replication) {
+  if (result.passed + result.failed >= kCountersJudgedFrom && options.pool.scenario == Scenario::kAll) {
     for_each_counter(result.counters, [&](const char* name, uint64_t& value) {
       if (value > 0) return;
       std::printf("BLIND: no seed exercised '%s'\n", name);
@@ -209,10 +213,11 @@ int run_planted(Options& options) {
   for (const PlantedName& p : kPlantedNames) {
     if (!options.plant.empty() && options.plant != p.name) continue;
     std::string name(p.name);
-    const bool of_replication = p.bug >= kFirstReplicationBug;
-    if (options.pool.only_replication && !of_replication) continue;
     PoolOptions pool = options.pool;
-    pool.only_replication = of_replication;
+    pool.scenario = p.bug >= kFirstHistoryBug       ? Scenario::kHistories
+                    : p.bug >= kFirstReplicationBug ? Scenario::kReplication
+                                                    : Scenario::kAll;
+    if (options.pool.scenario != Scenario::kAll && options.pool.scenario != pool.scenario) continue;
     if (!options.have_first) pool.first_seed = 1;
     pool.seeds = options.have_seeds ? options.pool.seeds : kPlantedSeedsMax;
     pool.twice_every = 0;

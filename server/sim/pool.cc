@@ -56,13 +56,13 @@ bool read_all(int fd, void* data, size_t size) {
 
 uint64_t running_seed = 0;
 
-void run_one(int out, uint64_t seed, bool twice, bool only_replication) {
+void run_one(int out, uint64_t seed, bool twice, Scenario scenario) {
   running_seed = seed;
   alarm(kSeedWallSecondsMax);
-  SeedResult result = run_seed(seed, false, only_replication);
+  SeedResult result = run_seed(seed, false, scenario);
   if (twice && result.wrong.empty()) {
     alarm(kSeedWallSecondsMax);
-    SeedResult again = run_seed(seed, false, only_replication);
+    SeedResult again = run_seed(seed, false, scenario);
     if (again.hash != result.hash) result.wrong = "two runs of the seed differ: the simulation is not deterministic";
   }
   alarm(0);
@@ -79,9 +79,10 @@ void run_one(int out, uint64_t seed, bool twice, bool only_replication) {
   });
   struct {
     uint64_t seed;
-    uint8_t twice, only_replication;
+    uint8_t twice;
+    Scenario scenario;
   } order;
-  while (read_all(in, &order, sizeof order)) run_one(out, order.seed, order.twice, order.only_replication);
+  while (read_all(in, &order, sizeof order)) run_one(out, order.seed, order.twice, order.scenario);
   _exit(0);
 }
 
@@ -144,8 +145,9 @@ class Pool {
     if (child.pid < 0) spawn(child);
     struct {
       uint64_t seed;
-      uint8_t twice, only_replication;
-    } order{options_.first_seed + next_, 0, options_.only_replication};
+      uint8_t twice;
+      Scenario scenario;
+    } order{options_.first_seed + next_, 0, options_.scenario};
     order.twice = options_.twice_every > 0 && next_ % options_.twice_every == 0;
     ++next_;
     child.seed = order.seed;

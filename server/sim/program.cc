@@ -1,67 +1,98 @@
 #include "server/sim/program.h"
 
+#include <algorithm>
+
 namespace fairlead::sim {
 
-class Program::Link final : public replicator::Connection {
- public:
-  Link(Program& program, Site& site) : program_(program), site_(site), member_(program.prng_.below(kMembers)) {}
-
-  Status invoke(std::string_view method, const google::protobuf::MessageLite& request,
-                google::protobuf::MessageLite& response) override {
-    constexpr int64_t kTimeoutMs = 1500;
-    RETURN_IF_ERROR(program_.sleep(0));
-    const Site::Response pending = site_.call(member_, std::string(method), request.SerializeAsString());
-    RETURN_IF_ERROR(program_.wait(kTimeoutMs, pending));
-    const Result<std::string> reply = pending->value_or(unavailable("timed out"));
-    if (reply.code() == Code::kUnavailable) member_ = (member_ + 1) % kMembers;
-    if (reply.is_ok()) CHECK(response.ParseFromString(*reply), "malformed response");
-    return reply.status();
-  }
-
- private:
-  Program& program_;
-  Site& site_;
-  size_t member_;
-};
-
-Program::Program(std::string name, Site& from, Site& to, uint64_t seed, Main main)
-    : name_(std::move(name)), clock_(from.cluster()), prng_(seed) {
-  thread_ = std::thread([this, &from, &to, main = std::move(main)] {
-    Link source_link(*this, from), target(*this, to);
-    replicator::FairleadSource source(*this, source_link);
+Program::Program(std::string name, Machine machine, uint64_t seed, Main main)
+    : name_(std::move(name)), machine_(std::move(machine)), prng_(seed) {
+  start([this, main = std::move(main)] {
     log("started");
-    result_ = main(*this, source, target);
+    result_ = main(*this);
     log("exited: " + result_->to_string());
-    const std::lock_guard lock(mutex_);
-    running_ = false;
-    turn_changed_.notify_one();
   });
-  std::unique_lock lock(mutex_);
-  turn_changed_.wait(lock, [this] { return !running_; });
+  step();
 }
 
 Program::~Program() {
   killed_ = true;
-  if (!result_) hand_over(true);
-  thread_.join();
+  step();
+  CHECK(result_.has_value(), "a killed program must end");
+  for (Fiber& fiber : fibers_) fiber.thread.join();
 }
 
-void Program::hand_over(bool to_program) {
-  std::unique_lock lock(mutex_);
-  running_ = to_program;
-  turn_changed_.notify_one();
-  turn_changed_.wait(lock, [&] { return running_ != to_program; });
+Program::Fiber& Program::start(std::function<void()> main) {
+  Fiber& fiber = fibers_.emplace_back();
+  fiber.thread = std::thread([this, &fiber, main = std::move(main)] {
+    std::unique_lock lock(mutex_);
+    fiber.resumed.wait(lock, [&] { return running_ == &fiber; });
+    lock.unlock();
+    main();
+    lock.lock();
+    fiber.done = true;
+    running_ = nullptr;
+    yielded_.notify_one();
+  });
+  return fiber;
 }
 
 void Program::step() {
-  if (!result_ && (now_ms() >= wake_at_ms_ || (awaited_ && awaited_->has_value()))) hand_over(true);
+  for (bool progress = true; std::exchange(progress, false);) {
+    for (Fiber& fiber : fibers_) {
+      const bool timed_out = now_ms() >= fiber.wake_at_ms || (killed_ && fiber.wake_at_ms < replicator::kForeverMs);
+      if (fiber.done || !(timed_out || (fiber.condition != nullptr && (*fiber.condition)()))) continue;
+      std::unique_lock lock(mutex_);
+      running_ = &fiber;
+      fiber.resumed.notify_one();
+      yielded_.wait(lock, [this] { return running_ == nullptr; });
+      progress = true;
+    }
+  }
 }
 
-Status Program::wait(int64_t ms, Site::Response response) {
-  wake_at_ms_ = now_ms() + ms;
-  awaited_ = std::move(response);
-  if (!killed_ && ms > 0) hand_over(false);
+int64_t Program::next_timeout_ms() const {
+  int64_t next = replicator::kForeverMs;
+  for (const Fiber& fiber : fibers_)
+    if (!fiber.done) next = std::min(next, fiber.wake_at_ms);
+  return next;
+}
+
+void Program::wait(int64_t ms, const std::function<bool()>& condition) {
+  if (ms <= 0 || (condition && condition())) return;
+  std::unique_lock lock(mutex_);
+  CHECK(running_ != nullptr, "only the threads of a program can wait");
+  Fiber& self = *running_;
+  self.wake_at_ms = now_ms() + ms;
+  self.condition = condition ? &condition : nullptr;
+  running_ = nullptr;
+  yielded_.notify_one();
+  self.resumed.wait(lock, [&] { return running_ == &self; });
+}
+
+Status Program::sleep(int64_t ms) {
+  if (!killed_) wait(ms, nullptr);
   return killed_ ? Status(Code::kCancelled, "killed") : Status();
+}
+
+void Program::log(const std::string& message) {
+  if (!killed_) machine_.log(name_, message);
+}
+
+std::unique_ptr<replicator::Thread> Program::spawn(std::function<void()> main) {
+  class Joining final : public replicator::Thread {
+   public:
+    Joining(Program& program, const Fiber& fiber) : program_(program), fiber_(fiber) {}
+    ~Joining() override {
+      program_.wait(replicator::kForeverMs, [this] { return fiber_.done; });
+    }
+    Joining(const Joining&) = delete;
+    Joining& operator=(const Joining&) = delete;
+
+   private:
+    Program& program_;
+    const Fiber& fiber_;
+  };
+  return std::make_unique<Joining>(*this, start(std::move(main)));
 }
 
 }  // namespace fairlead::sim

@@ -11,6 +11,7 @@
 #include "server/sim/disk_trouble.h"
 #include "server/sim/failovers.h"
 #include "server/sim/guests.h"
+#include "server/sim/histories.h"
 #include "server/sim/kept_versions.h"
 #include "server/sim/mishaps.h"
 #include "server/sim/nemesis.h"
@@ -566,12 +567,18 @@ SeedResult run_single_clusters(uint64_t seed, bool trace) {
 
 }  // namespace
 
-SeedResult run_seed(uint64_t seed, bool trace, bool only_replication) {
-  NoOutside guard;
-  SeedResult result = only_replication ? SeedResult() : run_single_clusters(seed, trace);
-  if (result.wrong.empty() && (only_replication || seed % 4 == 0)) run_standby_scenario(seed, trace, result);
-  if (result.wrong.empty() && NoOutside::calls() > 0)
-    result.wrong = "a system call bypassed the simulation: " + NoOutside::first_call();
+SeedResult run_seed(uint64_t seed, bool trace, Scenario scenario) {
+  const bool all = scenario == Scenario::kAll;
+  SeedResult result;
+  if (scenario != Scenario::kHistories) {
+    NoOutside guard;
+    if (all) result = run_single_clusters(seed, trace);
+    if (result.wrong.empty() && (!all || seed % 4 == 0)) run_standby_scenario(seed, trace, result);
+    if (result.wrong.empty() && NoOutside::calls() > 0)
+      result.wrong = "a system call bypassed the simulation: " + NoOutside::first_call();
+  }
+  // Its encryption draws real random numbers, on which nothing else depends.
+  if (result.wrong.empty() && scenario != Scenario::kReplication) run_history_scenario(seed, trace, result);
   return result;
 }
 

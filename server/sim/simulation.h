@@ -22,6 +22,7 @@ struct SeedResult {
   double simulated_seconds = 0;
 };
 
-SeedResult run_seed(uint64_t seed, bool trace, bool only_replication = false);
+enum class Scenario : uint8_t { kAll, kReplication, kHistories };
+SeedResult run_seed(uint64_t seed, bool trace, Scenario scenario = Scenario::kAll);
 
 }  // namespace fairlead::sim

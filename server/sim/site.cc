@@ -35,20 +35,26 @@ Site::Site(uint64_t seed, bool trace, Counters* counters, std::function<void(con
       cluster_(seed, site_config(prng_), counters),
       nemesis_(&cluster_, counters, false),
       disks_(&cluster_, counters, false),
+      changes_members_(prng_.chance(0.3)),
+      guests_(&cluster_, counters, changes_members_),
       host_(cluster_.world().add_host("10.0.9.1")),
       world_(cluster_.world().start_process(host_)),
       distance_(prng_.chance(0.3) ? 100 * kMillisecond : 0) {
-  cluster_.trace = nemesis_.trace = disks_.trace = trace;
+  cluster_.trace = nemesis_.trace = disks_.trace = guests_.trace = trace;
+  guests_.on_wrong = fail_;
   if (trace) cluster_.world().set_log(io::LogLevel::kInfo, true);
   cluster_.adjust = [bytes = size_t{512} << prng_.below(6)](size_t, node::Config& config) {
     config.request_bytes_max = bytes;
   };
   cluster_.on_gave_up = [this](const Cluster::GaveUp& g) {
+    if (Guests::is_guest(g.member)) return guests_.gave_up(g);
     if (g.why.message().find("Input/output error") == std::string_view::npos && !disks_.explains(g.member, g.why))
       fail_(Cluster::name(g.member) + " exited with a fatal error: " + g.why.to_string());
   };
   cluster_.on_ending = [this](size_t, const node::Node& node) { observe(node); };
-  cluster_.on_ended = [this](size_t member, io::sim::End) { nemesis_.member_ended(member); };
+  cluster_.on_ended = [this](size_t member, io::sim::End) {
+    Guests::is_guest(member) ? guests_.ended(member) : nemesis_.member_ended(member);
+  };
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
 }
 
@@ -60,7 +66,8 @@ Site::~Site() {
 void Site::start_faults() {
   faulty_ = true;
   if (prng_.chance(0.6)) nemesis_.start();
-  if (prng_.chance(0.2)) disks_.start();
+  if (prng_.chance(0.2) && !changes_members_) disks_.start();
+  guests_.start();
 }
 
 void Site::stop_faults() {
@@ -68,6 +75,7 @@ void Site::stop_faults() {
   unreachable_until_ = 0;
   nemesis_.calm();
   disks_.calm();
+  guests_.calm();
 }
 
 Site::Response Site::call(size_t member, const std::string& method, const std::string& request) {
@@ -96,9 +104,12 @@ void Site::deliver(size_t member, const std::string& method, const std::string& 
     options.ping_without_calls = false;
     client = std::make_shared<net::Client>(*world_.loop, world_.net->connect(Cluster::client_address(member)), options);
   }
-  client->unary(method, Bytes::copy(request), [response](const Status& status, const Bytes& reply) {
-    *response = status.is_ok() ? Result<std::string>(reply.to_string()) : Result<std::string>(status);
-  });
+  const net::Metadata metadata = {{"token", token}};
+  client->unary(method, Bytes::copy(request),
+                [response](const Status& status, const Bytes& reply) {
+                  *response = status.is_ok() ? Result<std::string>(reply.to_string()) : Result<std::string>(status);
+                },
+                {.metadata = token.empty() ? nullptr : &metadata});
 }
 
 void Site::observe() {

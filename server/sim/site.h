@@ -7,6 +7,7 @@
 
 #include "server/net/client.h"
 #include "server/sim/disk_trouble.h"
+#include "server/sim/guests.h"
 #include "server/sim/nemesis.h"
 
 namespace fairlead::sim {
@@ -23,6 +24,7 @@ class Site {
   Cluster& cluster() { return cluster_; }
   void start_faults();
   void stop_faults();
+  bool has_only_founders() { return guests_.all_gone(); }
   void partition(io::Nanos duration) { unreachable_until_ = cluster_.now() + duration; }  // from all programs
 
   // Sends a gRPC request from outside the site. During faults it may be lost, repeated, or delayed beyond its timeout.
@@ -32,6 +34,7 @@ class Site {
   std::function<void(const node::Node&)> observer;
   const state::Replication& replication() const { return replication_; }  // as last observed
   void compare_members();
+  std::string token;  // for all calls, once a program has logged in
 
  private:
   void observe(const node::Node& node);
@@ -42,6 +45,8 @@ class Site {
   Cluster cluster_;
   Nemesis nemesis_;
   DiskTrouble disks_;
+  const bool changes_members_;
+  Guests guests_;
   const io::sim::HostId host_;
   const io::World world_;
   std::array<std::shared_ptr<net::Client>, kMembers> clients_;

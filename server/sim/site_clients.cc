@@ -1,7 +1,7 @@
 #include "server/sim/site_clients.h"
 
+#include "ctl/replication/standby/switchover.h"
 #include "server/mvcc/mix.h"
-#include "server/replicator/switchover.h"
 
 namespace fairlead::sim {
 namespace {
@@ -28,6 +28,11 @@ uint64_t hash_keys(const mvcc::Keyspace& keyspace, std::string_view end, bool mo
 // Between consistent points, a standby may lack versions that keep-versions has dropped, so those keys are left out.
 uint64_t hash_content(const mvcc::Keyspace& keyspace) { return hash_keys(keyspace, "trimmed", false); }
 
+state::Caller root_if_needed(const node::Node& node) {
+  const state::Auth& auth = node.state().auth();
+  return auth.enabled() ? state::Caller{"root", auth.revision(), state::Caller::Kind::kSimpleToken} : state::Caller();
+}
+
 }  // namespace
 
 void SiteClients::send_request(Site& site) {
@@ -46,19 +51,22 @@ void SiteClients::request(node::Node& node, io::Nanos now) {
   if (dice < 33) return put(node, "permanent" + std::to_string(puts_), 0, {});
   if (dice < 41)
     return put(node, trimmed, 0, prng_.chance(0.1) ? std::optional<uint16_t>(prng_.below(4)) : std::nullopt);
-  if (dice < 42) return node.propose(mvcc::DeleteRangeRequest{prng_.chance(0.5) ? trimmed : key, ""}, ignore);
-  if (dice < 47) return node.propose(mvcc::DeleteRangeRequest{key, prng_.chance(0.2) ? "kez" : ""}, ignore);
+  if (dice < 42)
+    return node.propose(root_if_needed(node), mvcc::DeleteRangeRequest{prng_.chance(0.5) ? trimmed : key, ""}, ignore);
+  if (dice < 47)
+    return node.propose(root_if_needed(node), mvcc::DeleteRangeRequest{key, prng_.chance(0.2) ? "kez" : ""}, ignore);
   if (dice < 48)
-    return node.propose(mvcc::CompactRequest{std::max<int64_t>(1, node.keyspace().revision() - prng_.between(0, 5))},
+    return node.propose(root_if_needed(node),
+                        mvcc::CompactRequest{std::max<int64_t>(1, node.keyspace().revision() - prng_.between(0, 5))},
                         ignore);
   if (dice < 54) return node.lessor().grant(lease, prng_.between(2, 4), ignore);
   if (dice < 66) return change_metadata(node);
   if (dice < 80) {
-    return node.lessor().keep_alive(lease, [this, lease, now](const Status& status, int64_t ttl) {
+    return node.lessor().keep_alive(root_if_needed(node), lease, [this, lease, now](const Status& status, int64_t ttl) {
       if (status.is_ok() && ttl > 0) lease_holds_[lease] = std::max(lease_holds_[lease], now + ttl * io::kSecond);
     });
   }
-  node.reads().range(Bytes(), {.key = "key0", .range_end = ""},
+  node.reads().range(root_if_needed(node), Bytes(), {.key = "key0", .range_end = ""},
                      [this, before = newest_](const Status& status, const mvcc::RangeResult* range) {
                        if (status.is_ok() && range->revision < before && one_primary_)
                          fail_("a linearizable read missed an acknowledged write");
@@ -67,7 +75,8 @@ void SiteClients::request(node::Node& node, io::Nanos now) {
 
 void SiteClients::put(node::Node& node, const std::string& key, int64_t lease, std::optional<uint16_t> keep_versions) {
   const std::string value = std::to_string(++puts_) + std::string(prng_.below(400), 'x');
-  node.propose(mvcc::PutRequest{.key = key, .value = value, .lease = lease, .keep_versions = keep_versions},
+  node.propose(root_if_needed(node),
+               mvcc::PutRequest{.key = key, .value = value, .lease = lease, .keep_versions = keep_versions},
                [this, key, before = newest_](const Status& status, const mvcc::ApplyResult* result) {
                  ++(status.is_ok() ? counters_->ops_ok : counters_->ops_failed);
                  if (!status.is_ok()) return;
@@ -87,7 +96,7 @@ void SiteClients::change_metadata(node::Node& node) {
     state::AuthChange change;
     change.kind = kKinds[prng_.below(kKinds.size())];
     change.name = change.role = name;
-    return node.users().change({}, change, [](const Status&, Index) {});
+    return node.users().change(root_if_needed(node), change, [](const Status&, Index) {});
   }
   const std::string path = "/1/" + name + (prng_.chance(0.7) ? "/" + std::to_string(prng_.below(3)) : "");
   state::v2::Command command;

@@ -4,10 +4,12 @@
 #include <deque>
 #include <list>
 
-#include "server/replicator/promotion.h"
-#include "server/replicator/switchover.h"
-#include "server/sim/program.h"
+#include "ctl/replication/archive/recovery.h"
+#include "ctl/replication/standby/promotion.h"
+#include "ctl/replication/standby/switchover.h"
+#include "server/sim/bucket.h"
 #include "server/sim/site_clients.h"
+#include "server/sim/site_link.h"
 
 namespace fairlead::sim {
 namespace {
@@ -22,27 +24,68 @@ using state::ClusterRole;
 constexpr int64_t kPatienceMs = 90'000;  // Without faults, everything finishes in this time.
 
 Status replicate(Environment& env, Source& source, Connection& target) {
-  return replicator::Replicator(env, source, target).run();
+  return replicator::Replicator(env, source, target, {}).run();
 }
 
 Status switch_over(Environment& env, Source& source, Connection& target) {
-  return replicator::Switchover(env, source, target).run(kPatienceMs);
+  return replicator::Switchover(env, source, target, {}).run(kPatienceMs);
 }
 
 Status abort_switchover(Environment& env, Source& source, Connection& target) {
-  return replicator::Switchover(env, source, target).abort(kPatienceMs);
+  return replicator::Switchover(env, source, target, {}).abort(kPatienceMs);
 }
 
 Status switch_or_roll_back(Environment& env, Source& source, Connection& target) {
-  replicator::Switchover switchover(env, source, target);
+  replicator::Switchover switchover(env, source, target, {});
   Status status = switchover.run(static_cast<int64_t>(env.random() % 6000));
   return replicator::is_retryable(status) && switchover.started() ? switchover.abort(5000) : status;
 }
 
 Status promote(Environment& env, Source&, Connection& target) {
-  return replicator::retry_for(
-      env, kPatienceMs, [&] { return replicator::force_promote(env, target, replicator::kRevisionBumpDefault); });
+  return replicator::retry_for(env, kPatienceMs, [&] {
+    return replicator::force_promote(env, target, replicator::RoleRequest::FORCE_PROMOTE,
+                                     replicator::kRevisionBumpDefault);
+  });
 }
+
+Status fence(Environment& env, Source& source, Connection& target) {
+  return replicator::Replicator(env, source, target, {}).fence();
+}
+
+Status enable_auth(Environment& env, Source&, Connection& cluster) {
+  etcdserverpb::AuthUserAddRequest user;
+  user.set_name("root");
+  user.set_password("root");
+  etcdserverpb::AuthUserGrantRoleRequest grant;
+  grant.set_user("root");
+  grant.set_role("root");
+  return replicator::retry_for(env, kPatienceMs, [&] {
+    std::ignore = cluster.call<etcdserverpb::AuthUserAddResponse>("/etcdserverpb.Auth/UserAdd", user);  // It may exist.
+    RETURN_IF_ERROR(
+        cluster.call<etcdserverpb::AuthUserGrantRoleResponse>("/etcdserverpb.Auth/UserGrantRole", grant).status());
+    return cluster
+        .call<etcdserverpb::AuthEnableResponse>("/etcdserverpb.Auth/AuthEnable", etcdserverpb::AuthEnableRequest())
+        .status();
+  });
+}
+
+// Collects the mod revisions of the keys at the latest point of an archive.
+struct KeyCollector final : archive::Restorer {
+  Status restore(const backup::Candidate&, const Limits&) override { return internal_error("no snapshot was saved"); }
+  Status restore(const archive::Replay& replay, const Limits&) override {
+    const archive::KeyVisitor visit = [this](const mvcc::KeyRecord& record) {
+      keys[std::string(record.key)] = record.position.main;
+      if (record.tombstone()) keys.erase(std::string(record.key));
+      return Status();
+    };
+    ASSIGN_OR_RETURN(point, replay.read(visit));
+    return {};
+  }
+  void log(const std::string&) override {}
+
+  archive::Point point;
+  std::map<std::string, int64_t> keys;
+};
 
 class Standbys {
  public:
@@ -50,6 +93,7 @@ class Standbys {
       : result_(result),
         prng_(seed ^ 0x57A2DB),
         disaster_(seed % 5 < 2),
+        with_auth_(seed % 3 == 0),
         clients_(seed, &result.counters, std::bind_front(&Standbys::fail, this)) {
     for (size_t count = seed % 5 == 2 ? 3 : 2; sites_.size() < count;) {
       Site& site = sites_.emplace_back(prng_.next(), trace, &result.counters, std::bind_front(&Standbys::fail, this));
@@ -63,6 +107,7 @@ class Standbys {
 
   void run() {
     expect("the clusters to form", [this] { return std::ranges::all_of(sites_, is_healthy); });
+    if (with_auth_) expect_success(start("enable auth", 0, 0, enable_auth));
     loaded_ = true;
     wait(prng_.between(0, 5 * kSecond));
     for (Site& site : sites_) site.start_faults();
@@ -99,7 +144,7 @@ class Standbys {
           node->raft().durable_index() != site.cluster().node(0)->applied())
         return false;
     }
-    return site.cluster().leader() >= 0;
+    return site.cluster().leader() >= 0 && site.has_only_founders();
   }
 
   // The site that has been the primary most recently.
@@ -147,8 +192,30 @@ class Standbys {
     return verb + " " + std::to_string(from) + " to " + std::to_string(to);
   }
 
-  Program& start(const std::string& verb, size_t from, size_t to, Program::Main main) {
-    return programs_.emplace_back(label(verb, from, to), sites_[from], sites_[to], prng_.next(), std::move(main));
+  Program& start(const std::string& name, Program::Main main) {
+    Cluster& clock = sites_.front().cluster();
+    const Program::Machine machine{[&clock] { return clock.now() / kMillisecond; },
+                                   [&clock](const std::string& program, const std::string& text) {
+                                     clock.record_step(program.c_str(), text, clock.trace);
+                                   }};
+    return programs_.emplace_back(name, machine, prng_.next(), std::move(main));
+  }
+
+  Program& start(const std::string& verb, size_t from, size_t to, Status (*main)(Environment&, Source&, Connection&)) {
+    return start(label(verb, from, to), [this, from, to, main](Program& program) {
+      SiteLink source_link(program, sites_[from]), target(program, sites_[to]);
+      replicator::FairleadSource source(program, source_link, "standby " + std::to_string(to));
+      return main(program, source, target);
+    });
+  }
+
+  void start_archiver(size_t site) {
+    start(label("archive", site, site), [this, site](Program& program) {
+      return run_archiver(program, bucket_,
+                          {.connect = [&] { return std::make_shared<SiteLink>(program, sites_[site]); },
+                           .unix_ms = [this] { return bucket_.unix_ms(); },
+                           .options = {kArchiveRoot, 5000, 10'000}});
+    });
   }
 
   Status result_of(const Program& program) {
@@ -165,6 +232,9 @@ class Standbys {
     const size_t from = source(), to = (from + 1 + prng_.below(sites_.size() - 1)) % sites_.size();
     const bool replicating = std::ranges::count(programs_, label("replicate", from, to), &Program::name) > 0;
     if (prng_.chance(replicating ? 0.02 : 0.25)) start("replicate", from, to, replicate);
+    const bool archiving = std::ranges::count(programs_, label("archive", from, from), &Program::name) > 0;
+    if (prng_.chance(archiving ? 0.01 : 0.2)) start_archiver(from);
+    if (prng_.chance(0.05)) bucket_.rejects_changes = prng_.chance(0.3);
     if (prng_.chance(0.01)) sites_[prng_.chance(0.5) ? from : to].partition(4 * kSecond);
     if (!switchovers) return;
     if (prng_.chance(role(from).primary() ? 0.07 : 0.2)) start("switchover", from, to, switch_or_roll_back);
@@ -193,7 +263,8 @@ class Standbys {
     expect_success(start("promote", promoted, promoted, promote));
     if (!ok() || !role(promoted).timelines.back().forced) return;  // A delayed switchover came first.
     ++result_.counters.forced_promotions;
-    if (result_of(start("replicate", promoted, old, replicate)).is_ok() || role(old).role != ClusterRole::kDemoted)
+    if (result_of(start("replicate", promoted, old, replicate)).is_ok()) fail("the old primary became a standby");
+    if (!result_of(start("fence", old, promoted, fence)).is_ok() || role(old).role != ClusterRole::kDemoted)
       fail("the old primary is not demoted after a forced promotion");
     check_primary(promoted);
   }
@@ -222,13 +293,41 @@ class Standbys {
     wait(kSecond);
     expect("the primary to become idle", [&] { return is_healthy(sites_[site]); });
     if (ok()) clients_.check_no_write_lost(*sites_[site].cluster().node(0));
+    if (ok()) check_archive(site);
+  }
+
+  // Leases and v2 keys may still expire, so this waits for a moment at which the archive is current.
+  void check_archive(size_t site) {
+    bucket_.rejects_changes = false;
+    start_archiver(site);
+    const backup::Location location{bucket_.open(), ""};
+    archive::Catalog catalog(*location.store);
+    KeyCollector archived;
+    const node::Node* primary = nullptr;
+    expect("the archive to be current", [&] {
+      primary = sites_[site].cluster().node(0);
+      if (now() % kSecond != 0 || primary == nullptr || primary->keyspace().applying()) return false;
+      archived = {};
+      const archive::Recovery latest{{.timeline = role(site).timeline()}};
+      const archive::Contents contents = archive::read_contents(catalog, location, "").value();
+      return archive::recover(catalog, contents, latest, archived).is_ok() &&
+             archived.point.revision == primary->keyspace().revision();
+    });
+    if (!ok()) return;
+    ++result_.counters.archives_checked;
+    const mvcc::Keyspace& keyspace = primary->keyspace();
+    if (archived.keys.size() != keyspace.stats().keys) return fail("the archive and the primary have different keys");
+    for (const auto& [key, revision] : archived.keys)
+      if (keyspace.position_at(key, keyspace.revision()).value_or(mvcc::Position()).main != revision)
+        fail("the archive has the wrong revision of " + key);
   }
 
   SeedResult& result_;
   io::sim::Prng prng_;
-  const bool disaster_;
+  const bool disaster_, with_auth_;
   SiteClients clients_;
   std::deque<Site> sites_;
+  Bucket bucket_{[this] { return now() / kMillisecond; }};
   std::list<Program> programs_;
   bool loaded_ = false;
   std::optional<size_t> forced_;  // the site that is promoted by force

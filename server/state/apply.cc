@@ -122,7 +122,17 @@ State::Progress State::apply_proposal(const raft::Entry& entry, const mvcc::Cold
       apply_purge(entry.index, out);
       break;
     case kEntryRole:
+    case kEntryAncestryRole:
       apply_role_change(entry.index, out);
+      break;
+    case kEntryTimeline:
+      apply_first_timeline(entry.index, out);
+      break;
+    case kEntryRecovery:
+      apply_quorum_recovery(entry.index, out);
+      break;
+    case kEntryReaders:
+      apply_readers(entry.index, out.envelope);
       break;
     case kEntryBatch:
       if (apply_batch(entry.index, keys_max, out) != Progress::kApplied) return Progress::kUnfinished;

@@ -1,4 +1,4 @@
-// Applies role changes and the batches of a standby to the State.
+// Applies role changes, new timelines and the batches of a standby to the State.
 #include <algorithm>
 
 #include "base/codec.h"
@@ -25,11 +25,75 @@ std::string take_fragments(mvcc::SideTable& side) {
   return bytes;
 }
 
+RoleChange committed_role_change(const Envelope& envelope) {
+  Reader in(envelope.payload);
+  const Result<Ancestry> ancestry = decode_ancestry(envelope.kind == kEntryAncestryRole ? in.lengthed() : "");
+  std::optional<RoleChange> change = decode_role_change(in.rest());
+  CHECK(change && ancestry.is_ok(), "a committed change of the cluster's role is malformed");
+  change->ancestry = *ancestry;
+  return *change;
+}
+
 }  // namespace
 
-Result<Replication> State::replication_after(const RoleChange& change) const {
-  const bool empty = keyspace_->revision() == 1 && keyspace_->stats().leases == 0 && v2_.index() == v2::kFirstIndex;
-  return after_change(replication_, change, keyspace_->revision(), empty);
+bool State::has_no_data() const {
+  return keyspace_->revision() == 1 && keyspace_->stats().leases == 0 && v2_.index() == v2::kFirstIndex;
+}
+
+Result<Replication> State::replication_after(RoleChange change) const {
+  if (change.action == RoleChange::Action::kStartTimeline && provenance_.timeline() != 0)
+    change.id = provenance_.timeline();
+  return after_change(replication_, change, keyspace_->revision(), has_no_data());
+}
+
+void State::store_provenance(mvcc::Copier& copier) {
+  keyspace_->side().set(mvcc::SideKind::kNode, kAncestryRecordId, encode_provenance(provenance_),
+                        copier.next_position());
+}
+
+// The entry has the leader's whole record, because members that an older program restored have none.
+void State::apply_first_timeline(Index index, Effects& out) {
+  Result<Provenance> proposed = decode_provenance(out.envelope.payload);
+  CHECK(proposed.is_ok() && proposed->timeline() != 0, "a committed timeline is malformed");
+  if (feature_level_ < kLevelAncestry || provenance_.timeline() != 0) return;
+  provenance_ = *std::move(proposed);
+  Branch& own = provenance_.ancestry.back();
+  if (own.origin == Origin::kUnknown && has_no_data()) own.origin = Origin::kCreated;
+  if (!replication_.timelines.empty()) {
+    // The cluster was archived or replicated at feature level 7, and keeps the ID that its backups have.
+    own.id = replication_.timelines.front().id;
+    if (own.origin == Origin::kCreated || own.branch_revision == 1) own = {.id = own.id, .began_ms = own.began_ms};
+    if (own.origin == Origin::kUnknown) provenance_.ancestry = {Branch(own)};
+    align_ancestry(provenance_.ancestry, replication_.timelines);
+  }
+  mvcc::Copier copier(*keyspace_, index);
+  store_provenance(copier);
+  finish_copy(copier, {}, out);
+}
+
+void State::apply_quorum_recovery(Index index, Effects& out) {
+  const Result<Ancestry> proposed = decode_ancestry(out.envelope.payload);
+  CHECK(proposed.is_ok() && proposed->size() == 1, "a committed timeline is malformed");
+  if (provenance_.timeline() == 0 || !replication_.primary()) return;
+  Branch branch = proposed->front();
+  branch.branch_revision = branch.start_revision = keyspace_->revision();
+  add_branch(provenance_.ancestry, branch);
+  if (std::vector<Timeline>& timelines = replication_.timelines; !timelines.empty()) {
+    if (timelines.size() == kTimelinesMax) timelines.erase(timelines.begin());
+    timelines.push_back({branch.id, branch.branch_revision, false});
+    ++replication_.epoch;
+  }
+  mvcc::Copier copier(*keyspace_, index);
+  store_provenance(copier);
+  finish_copy(copier, {}, out);
+}
+
+void State::apply_readers(Index index, const Envelope& envelope) {
+  const Result<Readers> seen = decode_readers(envelope.payload);
+  CHECK(seen.is_ok(), "a committed list of readers is malformed");
+  if (!replication_.primary()) return;
+  for (const auto& [name, seen_ms] : *seen) add_reader(readers_, name, seen_ms);
+  keyspace_->side().set(mvcc::SideKind::kNode, kReadersRecordId, encode_readers(readers_), {index.value, 0});
 }
 
 uint64_t State::copied_metadata_hash() const {
@@ -44,23 +108,27 @@ uint64_t State::copied_metadata_hash() const {
 }
 
 void State::apply_role_change(Index index, Effects& out) {
-  using Action = RoleChange::Action;
-  const std::optional<RoleChange> change = decode_role_change(out.envelope.payload);
-  CHECK(change, "a committed change of the cluster's role is malformed");
-  Result<Replication> next = replication_after(*change);
+  const RoleChange change = committed_role_change(out.envelope);
+  Result<Replication> next = replication_after(change);
   out.result.status = next.status();
   if (!next.is_ok()) return;
   if (next->primary() || next->standby.sequence != replication_.standby.sequence) take_fragments(keyspace_->side());
   replication_ = *std::move(next);
   mvcc::Copier copier(*keyspace_, index);
-  if (change->action != Action::kForcePromote || PLANTED(kForcedWithoutBump)) return finish_copy(copier, {}, out);
+  if (provenance_.timeline() != 0) {
+    update_ancestry(provenance_.ancestry, change, replication_.timelines, keyspace_->revision());
+    store_provenance(copier);
+  }
+  if (replication_.role == ClusterRole::kStandby && keyspace_->side().erase(mvcc::SideKind::kNode, kReadersRecordId))
+    readers_.clear();
+  if (!change.bumps_revision() || PLANTED(kForcedWithoutBump)) return finish_copy(copier, {}, out);
 
   // Clients may have seen revisions, v2 indexes and tokens that this cluster never received.
-  const int64_t revision = keyspace_->revision() + change->revision;
+  const int64_t revision = keyspace_->revision() + change.revision;
   copier.advance(revision, revision);
   std::string auth, v2_index;
   put_varints(auth, auth_.enabled(), auth_.revision() + kAuthRevisionBump);
-  put_varint(v2_index, v2_.index() + static_cast<uint64_t>(change->revision));
+  put_varint(v2_index, v2_.index() + static_cast<uint64_t>(change.revision));
   MetadataChanges changes{{{mvcc::SideKind::kAuth, ""}, auth}};
   for (const auto& [id, event] : v2::History::records_of(keyspace_->side()))
     changes[{mvcc::SideKind::kV2Event, std::string(id)}] = std::nullopt;
@@ -76,9 +144,11 @@ Status State::accept_batch(Index index, const BatchEntry& entry) {
     return {Code::kAborted, "another replicator has written to the target"};
   if (corrupt_cluster(alarms_, members(), feature_level_)) return err_corrupt();
   mvcc::SideTable& side = keyspace_->side();
-  const bool full = alarms_.any(AlarmType::kNoSpace);
+  // A full standby can still be promoted, which may revert a partial copy, and can follow a delete of any size.
+  const bool lenient = feature_level_ >= kLevelAncestry;
+  const bool full = alarms_.any(AlarmType::kNoSpace) && !(lenient && standby.detached);
   if (entry.more) {
-    if (full) return err_no_space();
+    if (full && !lenient) return err_no_space();
     std::string id;
     put_fixed(id, __builtin_bswap64(standby.sequence++));
     side.set(mvcc::SideKind::kBatchFragment, id, entry.bytes, {index.value, 0});

@@ -35,6 +35,10 @@ enum EntryKind : uint8_t {
   kEntryPurge = 14,         // frees the keys that a compacted revision deleted; payload: i64 revision. Level 5
   kEntryRole = 15,          // payload: encode_role_change. Level 7
   kEntryBatch = 16,         // payload: encode_batch_entry. Level 7
+  kEntryTimeline = 17,      // the first timeline; payload: encode_provenance. Level 8
+  kEntryRecovery = 18,      // a timeline after --force-new-cluster; payload: encode_ancestry of it alone. Level 8
+  kEntryAncestryRole = 19,  // payload: length, encode_ancestry of the source | encode_role_change. Level 8
+  kEntryReaders = 20,       // payload: encode_readers of those that were seen. Level 8
 };
 
 struct Envelope {

@@ -26,7 +26,9 @@ constexpr uint32_t kLevelKeep = 4;      // puts that keep only the last N versio
 constexpr uint32_t kLevelMemory = 5;
 constexpr uint32_t kLevelCompression = 6;  // Data files, which are also sent as snapshots, may be compressed with zstd.
 constexpr uint32_t kLevelReplication = 7;  // the change stream, and the standby and demoted roles
-constexpr uint32_t kLevelNewest = kLevelReplication;
+// The ancestry of the data, drills, the list of readers, and a standby that deletes or is promoted under NOSPACE.
+constexpr uint32_t kLevelAncestry = 8;
+constexpr uint32_t kLevelNewest = kLevelAncestry;
 
 // The payload of the log entry that raises the level.
 inline std::string encode_feature_level(uint32_t level) {

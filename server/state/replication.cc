@@ -133,7 +133,7 @@ Status demote(Replication& state, const RoleChange& change) {
 
 Status check_complete_copy(const Replication& state) {
   if (state.primary()) return failed_precondition("the cluster is already a primary");
-  if (state.standby.seeding && state.standby.complete_revision == 0)
+  if (!state.has_complete_copy())
     return failed_precondition("the standby has never had a complete copy of its source: restore a backup instead");
   return {};
 }
@@ -143,7 +143,11 @@ Status force_promote(Replication& state, const RoleChange& change, int64_t revis
   if (change.revision < 1 || change.revision > mvcc::kRevisionMax / 2 - revision)
     return invalid_argument("the revision bump is out of range");
   if (state.standby.seeding && !state.standby.detached) return {Code::kAborted, "the standby is being seeded"};
-  start_timeline(state, {change.id, state.standby.seeding ? state.standby.complete_revision : revision, true});
+  const bool drill = change.action == Action::kDrill;
+  if (drill && (state.role != ClusterRole::kStandby || state.switchover != 0))
+    return failed_precondition("a drill needs a standby that is not in a switchover");
+  // Replicators of every release demote the parent of a forced timeline, so that of a drill is not marked as one.
+  start_timeline(state, {change.id, state.standby.seeding ? state.standby.complete_revision : revision, !drill});
   return {};
 }
 
@@ -177,6 +181,7 @@ Status change_role(Replication& state, const RoleChange& change, int64_t revisio
       RETURN_IF_ERROR(require_role(state, ClusterRole::kStandby));
       return check_complete_copy(state);
     case Action::kForcePromote:
+    case Action::kDrill:
       return force_promote(state, change, revision);
     default:
       return invalid_argument("unknown action");
@@ -190,11 +195,16 @@ std::string_view role_name(ClusterRole role) {
   return role == ClusterRole::kStandby ? "standby" : "demoted";
 }
 
+// Older programs recognize these errors by the beginning of their text.
 Status Replication::rejection() const {
-  if (role == ClusterRole::kDemoted) return unavailable("fairlead: this cluster was demoted; use the new primary");
-  if (standby.seeding) return unavailable("fairlead: this cluster is a standby that is being seeded; use the primary");
+  if (role == ClusterRole::kDemoted)
+    return unavailable("fairlead: this cluster was demoted; use the new primary").with_reason("ROLE_DEMOTED");
+  if (standby.seeding)
+    return unavailable("fairlead: this cluster is a standby that is being seeded; use the primary")
+        .with_reason("ROLE_SEEDING");
   return unavailable(
-      "fairlead: this cluster is a standby and serves only serializable reads and watches; use the primary");
+             "fairlead: this cluster is a standby and serves only serializable reads and watches; use the primary")
+      .with_reason("ROLE_STANDBY");
 }
 
 std::string encode_role_change(const RoleChange& change) { return change_fields(change, kEncodeFields); }
@@ -227,6 +237,29 @@ Result<Replication> after_change(Replication state, const RoleChange& change, in
     ++state.epoch;
   }
   return state;
+}
+
+void align_ancestry(Ancestry& ancestry, const std::vector<Timeline>& timelines) {
+  if (timelines.empty()) return;
+  const auto position = [&] { return std::ranges::find(timelines, timeline_of(ancestry), &Timeline::id); };
+  while (!ancestry.empty() && position() == timelines.end()) ancestry.pop_back();
+  for (auto t = ancestry.empty() ? timelines.begin() : position() + 1; t != timelines.end(); ++t) {
+    const Origin promotion = t->forced ? Origin::kForcedPromotion : Origin::kSwitchover;
+    const Origin origin = t->branch_revision == 0 ? Origin::kUnknown : promotion;
+    add_branch(ancestry, {t->id, origin, t->branch_revision, t->branch_revision});
+  }
+}
+
+void update_ancestry(Ancestry& ancestry, const RoleChange& change, const std::vector<Timeline>& timelines,
+                     int64_t revision) {
+  const bool follows = change.action == Action::kFollow || change.action == Action::kSeed;
+  if (follows && timeline_of(change.ancestry) == timelines.back().id) ancestry = change.ancestry;
+  align_ancestry(ancestry, timelines);
+  if (change.action != Action::kPromote && !change.bumps_revision()) return;
+  Branch& own = ancestry.back();
+  own.began_ms = change.time_ms;
+  if (change.bumps_revision()) own.start_revision = revision + change.revision;
+  if (change.action == Action::kDrill) own.origin = Origin::kDrill;
 }
 
 }  // namespace fairlead::state

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "server/state/ancestry.h"
 
 namespace fairlead::state {
 
@@ -38,6 +39,7 @@ struct RoleChange {
     kResume = 9,
     kDetach = 10,
     kForcePromote = 11,
+    kDrill = 12,
   };
   Action action = Action::kStartTimeline;
   uint64_t epoch = 0;
@@ -50,6 +52,9 @@ struct RoleChange {
   // The proposing member sets these.
   uint64_t random = 0;
   int64_t time_ms = 0;
+  Ancestry ancestry = {};  // of the source; it is not part of encode_role_change()
+
+  bool bumps_revision() const { return action == Action::kForcePromote || action == Action::kDrill; }
 };
 std::string encode_role_change(const RoleChange& change);
 std::optional<RoleChange> decode_role_change(std::string_view payload);
@@ -81,6 +86,7 @@ struct Replication {
 
   bool primary() const { return role == ClusterRole::kPrimary; }
   bool readable() const { return role != ClusterRole::kDemoted && !standby.seeding; }
+  bool has_complete_copy() const { return !standby.seeding || standby.complete_revision != 0; }
   uint64_t timeline() const { return timelines.empty() ? 0 : timelines.back().id; }
   // For writes, keepalives and linearizable reads.
   Status check_primary() const { return primary() ? Status() : rejection(); }
@@ -88,11 +94,17 @@ struct Replication {
   Status check_readable() const { return readable() ? Status() : rejection(); }
   Status rejection() const;
 };
-inline bool is_role_rejection(const Status& status) { return status.message().starts_with("fairlead: this cluster "); }
+inline bool is_role_rejection(const Status& status) { return status.reason().starts_with("ROLE_"); }
 std::string encode_replication(const Replication& replication);
 Result<Replication> decode_replication(std::string_view record);
 
 // Returns the state after the change, or why it is rejected. `empty` means that there are no keys, leases or v2 nodes.
 Result<Replication> after_change(Replication state, const RoleChange& change, int64_t revision, bool empty);
+
+// Makes `ancestry` end with `timelines`. It keeps what it has about them, and starts over if they are unrelated to it.
+void align_ancestry(Ancestry& ancestry, const std::vector<Timeline>& timelines);
+// Updates the ancestry after an accepted change, which has led to `timelines`.
+void update_ancestry(Ancestry& ancestry, const RoleChange& change, const std::vector<Timeline>& timelines,
+                     int64_t revision);
 
 }  // namespace fairlead::state

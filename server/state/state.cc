@@ -27,6 +27,12 @@ Result<State> State::load(std::unique_ptr<mvcc::Keyspace> keyspace, const Metada
   if (const std::string* record = records.find(mvcc::SideKind::kNode, kReplicationRecordId)) {
     ASSIGN_OR_RETURN(state.replication_, decode_replication(*record));
   }
+  if (const std::string* record = records.find(mvcc::SideKind::kNode, kAncestryRecordId)) {
+    ASSIGN_OR_RETURN(state.provenance_, decode_provenance(*record));
+  }
+  if (const std::string* record = records.find(mvcc::SideKind::kNode, kReadersRecordId)) {
+    ASSIGN_OR_RETURN(state.readers_, decode_readers(*record));
+  }
   RETURN_IF_ERROR(state.v2_.load(*keyspace));
   state.keyspace_ = std::move(keyspace);
   return state;

@@ -102,7 +102,9 @@ class State {
   const MemberMemory& member_memory() const { return memory_; }
   const TermHistory& terms() const { return terms_; }
   const Replication& replication() const { return replication_; }
-  Result<Replication> replication_after(const RoleChange& change) const;
+  const Provenance& provenance() const { return provenance_; }
+  const Readers& readers() const { return readers_; }
+  Result<Replication> replication_after(RoleChange change) const;
   uint64_t copied_metadata_hash() const;  // equal on a source and its standby at a consistent point
 
   const MemberMap& members() const { return cluster_.members; }
@@ -156,7 +158,12 @@ class State {
   Status check_fresh(const Caller& caller) const;  // rejects a JWT from another auth revision
 
   // apply_replication.cc
+  bool has_no_data() const;
   void apply_role_change(Index index, Effects& out);
+  void apply_first_timeline(Index index, Effects& out);
+  void apply_quorum_recovery(Index index, Effects& out);
+  void apply_readers(Index index, const Envelope& envelope);
+  void store_provenance(mvcc::Copier& copier);
   Progress apply_batch(Index index, size_t keys_max, Effects& out);
   Status accept_batch(Index index, const BatchEntry& entry);
   bool copy_record(mvcc::Copier& copier, mvcc::SideKind kind, std::string_view id,
@@ -176,6 +183,8 @@ class State {
   v2::Tree v2_;
   MemberMemory memory_;
   Replication replication_;
+  Provenance provenance_;
+  Readers readers_;
   std::unique_ptr<RunningBatch> running_batch_;
   mvcc::CompareScan compares_;  // how far a Txn's compares were evaluated before kNeedsRecords
 };

@@ -201,7 +201,7 @@ void Cleaner::end_job(const Status& status) {
     stats_.segments_out += job->segments_out();
     stats_.records_dropped += job->records_dropped();
     stats_.bytes_freed += job->bytes_in() - std::min(job->bytes_in(), job->bytes_written());
-    retry_after_ = kCleanRetryMin;
+    backoff_.reset();
     no_room_.clear();
     return look_later(round_below_ != 0 ? 0 : options_.look_interval);
   }
@@ -216,8 +216,7 @@ void Cleaner::end_job(const Status& status) {
     return look_later(0);
   }
   world_.log->error("background defragmentation failed; retrying later", {{"error", status.message()}});
-  retry_at_ = world_.loop->now() + retry_after_;
-  retry_after_ = std::min(2 * retry_after_, kCleanRetryMax);
+  retry_at_ = world_.loop->now() + backoff_.next();
   look_later(options_.look_interval);
 }
 

@@ -18,6 +18,7 @@
 #include <memory>
 #include <set>
 
+#include "base/backoff.h"
 #include "server/storage/clean_plan.h"
 #include "server/storage/log.h"
 #include "server/storage/store.h"
@@ -93,7 +94,7 @@ class Cleaner {
   uint64_t piece_bytes_ = 0;
   io::Nanos last_swap_ = 0;
   io::Nanos retry_at_ = 0;
-  io::Nanos retry_after_ = kCleanRetryMin;
+  Backoff<io::Nanos> backoff_{kCleanRetryMin, kCleanRetryMax};
   std::set<uint64_t> damaged_;  // segments left alone until the member is replaced
   std::set<uint64_t> no_room_;  // until others have given theirs back: the disk cannot hold what is alive in them twice
 

@@ -111,7 +111,7 @@ void SpanExporter::add(Span span) {
   span.message = utf8(span.message);
   span.exception = utf8(span.exception);
   queue_.push_back(std::move(span));
-  if (running_ || backoff_ > 0) return;
+  if (running_ || backoff_.failures() > 0) return;
   if (queue_.size() >= kSpansPerExport)
     schedule(0);
   else if (timer_ == 0)
@@ -173,7 +173,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
     stats_.dropped_failed += rejected;
     if (std::exchange(failure_logged_, false)) world_.log->info("resumed exporting traces to the collector");
     batch_.clear();
-    backoff_ = 0;
+    backoff_.reset();
     if (queue_.size() >= kSpansPerExport || flushed_) return start();
     if (!queue_.empty()) schedule(kExportInterval);
     return;
@@ -184,8 +184,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
                      {{"address", options_.address}, {"error", status.message()}});
   if (!may_be_tried_again(status.code()) || world_.loop->now() - batch_since_ > kExportGiveUp) drop_batch();
   if (flushed_) return finish_flush();
-  backoff_ = std::clamp(backoff_ * 2, kExportBackoffMin, kExportBackoffMax);
-  schedule(backoff_);
+  schedule(backoff_.next());
 }
 
 void SpanExporter::drop_batch() {

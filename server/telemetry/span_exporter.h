@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/lifetime.h"
 #include "server/io/io.h"
 #include "server/net/client.h"
@@ -71,7 +72,7 @@ class SpanExporter {
   std::deque<Span> queue_;
   std::vector<Span> batch_;  // under way, or to be tried again
   io::Nanos batch_since_ = 0;
-  io::Nanos backoff_ = 0;
+  Backoff<io::Nanos> backoff_{kExportBackoffMin, kExportBackoffMax};
   bool running_ = false;
   io::TimerId timer_ = 0;
   bool failure_logged_ = false;  // that the collector cannot be reached

@@ -14,7 +14,7 @@ import sys
 RAFT, MVCC, IO, NET = "server/raft", "server/mvcc", "server/io", "server/net"
 STORAGE, PEER, API, NODE = "server/storage", "server/peer", "server/api", "server/node"
 DISCOVERY = "server/discovery"
-BOLT, IMPORT, REPLICATOR = "server/bolt", "server/import", "server/replicator"
+BOLT, IMPORT, REPLICATOR = "server/bolt", "server/import", "ctl/replication/standby"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
@@ -33,7 +33,7 @@ SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
 HTTP, X509, DNS, OS = "base/http", "base/x509", "base/dns", "base/os"
 BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
-ARCHIVE = "ctl/archive"
+STREAM, SOURCES, ARCHIVE = "ctl/replication/stream", "ctl/replication/sources", "ctl/replication/archive"
 
 # folder: what it may use besides itself and base
 LAYERS = {
@@ -56,7 +56,6 @@ LAYERS = {
     PEER: [IO, STATE, RAFT],
     NODE: [PEER, STORAGE, IDENTITY, IO, STATE, RAFT, MVCC],
     IMPORT: [PEER, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
-    REPLICATOR: [STATE, MVCC, "proto"],
     DIAGNOSIS: ["proto"],
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
@@ -78,7 +77,7 @@ LAYERS = {
     SETTINGS: SERVER + [CONFIG, PROCESS],
     COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, SETTINGS, FAILPOINTS, DISCOVERY, IMPORT, DNS],
     "server/main": SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, COMMANDS, IMPORT],
-    "server/sim": SERVER + PROXIES + [DISCOVERY, REPLICATOR, "proto"],
+    "server/sim": SERVER + PROXIES + [DISCOVERY, STREAM, REPLICATOR, ARCHIVE, BACKUP, "proto"],
     PLAN: [],
     CRD: [PLAN],
     KUBE: [HTTP, X509, OS],
@@ -92,15 +91,18 @@ LAYERS = {
     LOCAL: [APISERVER, KUBE, HTTP, OS],
     "operator/kubectl": [KUBE, CRD, HTTP],
     "fuzz": [],
-    BACKUP: [HTTP, OS],
-    ARCHIVE: [BACKUP, REPLICATOR, STATE, MVCC, "proto"],
+    BACKUP: [HTTP, OS, STATE],
+    STREAM: [STATE, MVCC, "proto"],
+    REPLICATOR: [STREAM, STATE, MVCC, "proto"],
+    SOURCES: [STREAM, CLIENT, CLI, BOLT, STATE, MVCC, "proto"],
+    ARCHIVE: [BACKUP, STREAM, STATE, MVCC, "proto"],
     CLI: [BACKUP, BOLT, "proto"],
     CLIENT: [CLI, DIAGNOSIS, HTTP, X509, DNS, "proto"],
     DOCTOR: [CLIENT, CLI, DIAGNOSIS, HTTP, "proto"],
     SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
-    "ctl/replication": [SNAPSHOT, CLIENT, CLI, ARCHIVE, REPLICATOR, NET, BOLT, STATE, MVCC, "proto"],
+    "ctl/replication": [SNAPSHOT, CLIENT, CLI, BACKUP, STREAM, SOURCES, ARCHIVE, REPLICATOR, NET, BOLT, STATE, MVCC, "proto"],
     "ctl": ["ctl/v2", "ctl/replication", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],

@@ -158,7 +158,7 @@ void EndpointSync::end_round() {
   if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
     world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
   reported_ = errors_;
-  if (!std::exchange(synced_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
+  if (!std::exchange(synced_once_, true) || found_->client_urls != known_.client_urls) backoff_.reset();
   known_ = *found_;
   on_members_(known_);
   schedule_next_round(known_.complete);
@@ -179,9 +179,9 @@ void EndpointSync::fail_round() {
 
 void EndpointSync::schedule_next_round(bool settled) {
   const bool early = !synced_once_ && options_.initial_pause_max > 0;
-  const io::Nanos most = early ? options_.initial_pause_max : options_.interval;
-  pause_ = settled ? 0 : std::min(std::max(2 * pause_, kSyncPauseMin), most);
-  world_.loop->add_timer(world_.loop->now() + (settled ? options_.interval : pause_),
+  backoff_.set_max(early ? options_.initial_pause_max : options_.interval);
+  if (settled) backoff_.reset();
+  world_.loop->add_timer(world_.loop->now() + (settled ? options_.interval : backoff_.next()),
                          lifetime_.guard([this] { begin_round(); }));
 }
 

@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/lifetime.h"
 #include "base/status.h"
 #include "server/io/io.h"
@@ -81,7 +82,7 @@ class EndpointSync {
   const OnMembers on_members_;
   Membership known_;
   bool synced_once_ = false;
-  io::Nanos pause_ = 0;  // the current retry delay
+  Backoff<io::Nanos> backoff_{kSyncPauseMin, kSyncPauseMin};  // Its maximum depends on the options.
   uint64_t failures_ = 0;
   std::string reported_;  // the errors last logged, to avoid repeating them
   // The state of the current round.

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "base/backoff.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "server/tls/net.h"
@@ -24,7 +25,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     Role role = Role::kUnknown;
     std::string endpoint;
     ClientPtr client;
-    io::Nanos pause = 0;
+    Backoff<io::Nanos> backoff{kUpstreamPauseMin, kUpstreamPauseMax};
     io::TimerId timer = 0;
     uint64_t generation = 0;
     bool dropped = false;
@@ -82,7 +83,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     };
     c->client->on_ready([this, mine, c] {
       if (!mine()) return;
-      c->pause = 0;
+      c->backoff.reset();
       world.loop->post([this, mine, c] {  // out of the client's own work
         if (mine() && c->client) probe(c, mine);
       });
@@ -94,8 +95,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
       retire(std::move(c->client));
       c->role = Role::kUnknown;
       world.loop->cancel_timer(c->timer);
-      c->pause = std::clamp(c->pause * 2, kUpstreamPauseMin, kUpstreamPauseMax);
-      c->timer = world.loop->add_timer(world.loop->now() + c->pause, [this, mine, c] {
+      c->timer = world.loop->add_timer(world.loop->now() + c->backoff.next(), [this, mine, c] {
         if (mine()) dial(c);
       });
     });
@@ -127,7 +127,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     bool connecting = false;
     for (size_t i = 0; i < connections.size(); ++i) {
       const Connection& c = *connections[turn++ % connections.size()];
-      connecting |= c.role == Role::kUnknown && c.pause == 0;
+      connecting |= c.role == Role::kUnknown && c.backoff.failures() == 0;
       if (!c.client || !c.client->ready()) continue;
       if (c.role == Role::kVoter) return c.client;
       if (c.role == Role::kLearner) learner = c.client;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/backoff.h"
 #include "proto/serialize.h"
 #include "server/proxy/common/range_cache.h"
 
@@ -20,7 +21,7 @@ struct LeasingWrites::Write {
   // The state between attempts.
   std::string awaited_key;
   int64_t awaited_revision = 0;
-  io::Nanos pause = 0;
+  Backoff<io::Nanos> backoff{kWritePauseMin, kWritePauseMax};
   io::TimerId timer = 0;
 };
 
@@ -95,9 +96,9 @@ void LeasingWrites::wait(const WritePtr& write, const etcdserverpb::TxnResponse&
     }
   }
   bool progress = write->awaited_revision != awaited_before;
-  write->pause = std::clamp(progress ? 0 : 2 * write->pause, kWritePauseMin, kWritePauseMax);
+  if (progress) write->backoff.reset();
   sleeping_.emplace(write->awaited_key, write->id);
-  write->timer = world_.loop->add_timer(now + write->pause,
+  write->timer = world_.loop->add_timer(now + write->backoff.next(),
                                         lifetime_.guard([this, id = write->id] { wake(WritePtr(waiting_.at(id))); }));
 }
 
@@ -107,7 +108,7 @@ void LeasingWrites::revoke(const WritePtr& write, const mvccpb::KeyValue& owner)
   if (keys_.release_if_owned(key, owner.create_revision())) return;
   // Revoke again after a long wait, because etcd's proxy misses a revocation that arrives while it retries an
   // acquisition.
-  if (owner.value() == kRevoke && write->pause < kWritePauseMax) return;
+  if (owner.value() == kRevoke && write->backoff.last() < kWritePauseMax) return;
   if (revoking_.size() >= limits_.revocations || !revoking_.insert(owner.key()).second) return;
   ++stats_.revocations;
   UpstreamCall call = upstream_call(*write->call, kTxnPath, proto::serialize(LeasingProtocol::revoke(owner)), true);

@@ -1,0 +1,112 @@
+#include "ctl/replication/archive/contents.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/join.h"
+#include "base/planted.h"
+
+namespace fairlead::archive {
+
+namespace {
+
+Item item_of(const backup::Store& store, const Generation& g) {
+  Item item{
+      .url = store.url(g.dir), .timeline = g.timeline, .complete = g.base() != nullptr, .broken = !g.problem.is_ok()};
+  item.stored_at = g.objects.back().changed;
+  // Without a readable end, only the store's clock tells how long it was written to.
+  item.last_ms = item.broken ? (item.stored_at + 1) * 1000 : g.last_ms();
+  if (!item.complete) return item;
+  item.first_revision = g.oldest_revision();
+  item.last_revision = g.last_revision();
+  item.first_ms = g.first_ms();
+  item.latest_ms = g.last_ms();
+  for (const File& file : g.files) item.latest_ms = std::max(item.latest_ms, file.to_ms);
+  if (item.broken) item.last_ms = std::max(g.last_ms(), item.stored_at * 1000);
+  return item;
+}
+
+Item item_of(const backup::Store& store, const backup::Candidate& candidate) {
+  Item item{.url = store.url(candidate.object), .snapshot = true, .complete = !candidate.known_damaged};
+  if (!candidate.backup) {
+    item.last_ms = backup::full_snapshot_time(candidate.object).value_or(0) * 1000;
+    return item;
+  }
+  const backup::Manifest& m = candidate.backup->manifest;
+  item.timeline = state::timeline_of(m.ancestry);
+  item.primary = m.primary;
+  item.first_revision = item.last_revision = m.revision;
+  item.first_ms = item.last_ms = m.created * 1000 + m.created_millis;
+  item.stored_at = candidate.backup->stored_at;
+  return item;
+}
+
+}  // namespace
+
+Contents make_contents(const backup::Store& store, Listing archive, std::vector<backup::Candidate> backups) {
+  Contents contents{std::move(archive), std::move(backups), {}};
+  Inventory& inventory = contents.inventory;
+  for (const TimelineRecord& record : contents.archive.records)
+    inventory.add_timeline(record.ancestry, record.stored_at);
+  for (const Generation& g : contents.archive.generations) {
+    inventory.items.push_back(item_of(store, g));
+    inventory.add_timeline(g.ancestry());
+  }
+  for (const backup::Candidate& candidate : contents.backups) {
+    inventory.items.push_back(item_of(store, candidate));
+    if (candidate.backup) inventory.add_timeline(candidate.backup->manifest.ancestry);
+  }
+  return contents;
+}
+
+Result<Listing> read_archives(Catalog& catalog, const backup::Location& location, const std::string& name) {
+  // Reading a single backup needs no permission to list the bucket.
+  if (!location.name.empty())
+    if (const auto object = location.store->find(location.name); object.is_ok() && *object) return Listing();
+  ASSIGN_OR_RETURN(Listing listing, catalog.list(location.dir()));
+  RETURN_IF_ERROR(select_archive(listing, name));
+  return listing;
+}
+
+Status check_readable(const backup::Store& store, const Listing& listing) {
+  for (const std::string& name : listing.unreadable)
+    if (name.find("/timelines/") != std::string::npos || name.ends_with("/archive/"))
+      return failure(Reason::kAccessDenied, "cannot read " + store.url(name) +
+                                                ", so it is unknown which backup is the latest. Check its permissions, "
+                                                "or pass the URL of the backup that you want");
+  return {};
+}
+
+Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name) {
+  Result<std::vector<backup::Candidate>> backups = backup::candidates(location, name);
+  if (backups.code() != Code::kNotFound) RETURN_IF_ERROR(backups.status());
+  ASSIGN_OR_RETURN(Listing listing, read_archives(catalog, location, name));
+  RETURN_IF_ERROR(check_readable(*location.store, listing));
+  return make_contents(*location.store, std::move(listing),
+                       backups.is_ok() ? *backups : std::vector<backup::Candidate>());
+}
+
+Handover handover_to(const Contents& contents, const Generation& next) {
+  if (next.base() == nullptr) return {};
+  const std::vector<Generation>& all = contents.archive.generations;
+  const state::Ancestry line = contents.inventory.ancestry(next.timeline);
+  int64_t limit = INT64_MAX;
+  for (auto branch = line.rbegin(); branch != line.rend(); limit = std::min(limit, (branch++)->branch_revision)) {
+    const Generation* before = nullptr;
+    for (const Generation* g = all.data(); g != &next; ++g)
+      if (g->root == next.root && g->timeline == branch->id && g->base() != nullptr && g->oldest_revision() <= limit)
+        before = g;
+    if (before == nullptr) continue;
+    if (branch != line.rbegin() && PLANTED(kGapHidden)) break;
+    // The revisions that a bump skips never existed.
+    int64_t covered = std::min(before->last_revision(), limit);
+    for (auto child = branch; child != line.rbegin();)
+      if (--child; covered >= child->branch_revision) covered = std::max(child->start_revision, child->branch_revision);
+    if (covered >= next.first_revision()) return {before};
+    const bool has_history = next.files.back().oldest_revision != 0 && next.oldest_revision() <= covered + 1;
+    return {before, !has_history, has_history};
+  }
+  return {};
+}
+
+}  // namespace fairlead::archive
