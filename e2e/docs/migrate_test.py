@@ -70,13 +70,20 @@ def mirror_a_prefix(reader):
     assert not admin.run(f"{west} fairleadctl get --prefix /data/")
 
 
+def run_a_drill(reader):
+    start_copy(reader)
+    reader.admin.run(STANDBY["drill-promote"].replace("$west", "$new"))
+    wait_for_replicator_exit(reader, 0, "the target was promoted for a drill")
+    reader.put("writable", "still")
+
+
 def promote_the_copy_by_mistake(reader):
     admin = reader.admin
     start_copy(reader)
-    admin.run(STANDBY["drill-promote"].replace("$west", "$new"))
+    admin.run("ETCDCTL_ENDPOINTS=$new fairleadctl promote --force")
     wait_for_replicator_exit(reader, 0, "demoted the source")
     assert "CORRUPT" in admin.run("etcdctl alarm list")
-    admin.run("systemctl disable --now fairlead-replicate; etcdctl alarm disarm")
+    admin.run("etcdctl alarm disarm")
     reader.put("writable", "again")
 
 
@@ -84,7 +91,7 @@ def test_while_etcd_is_running(site):
     reader = install_etcd(site)
     admin = reader.admin
     install_west(reader)
-    for use_west in mirror_a_prefix, promote_the_copy_by_mistake:
+    for use_west in mirror_a_prefix, run_a_drill, promote_the_copy_by_mistake:
         use_west(reader)
         admin.run(STANDBY["empty"])
     lease = admin.run("etcdctl lease grant 3600").split()[1]

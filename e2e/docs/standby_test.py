@@ -70,27 +70,22 @@ def lose_the_primary(reader):
 def run_drills(reader):
     admin = reader.admin
 
-    def promote():
-        admin.run(STANDBY["drill-disable"])
-        admin.run(STANDBY["drill-promote"])
-        admin.retry("ETCDCTL_ENDPOINTS=$west fairleadctl put drill 1")
-
     def finish(key):
+        admin.retry("ETCDCTL_ENDPOINTS=$west fairleadctl put drill 1")
         admin.run(STANDBY["empty"])
-        admin.run(STANDBY["enable"])
+        admin.run(STANDBY["drill-finish"])
         check_replication(admin, "east", "west", key)
         assert not admin.retry("ETCDCTL_ENDPOINTS=$west fairleadctl get drill --consistency s")
 
-    promote()
+    admin.run(STANDBY["drill-promote"])
+    wait_for_replicator_exit(reader, 0, "the target was promoted for a drill")
     reader.put("during", "1")
     finish("first")
 
     # The mistake that the page warns of.
-    promote()
-    admin.run(STANDBY["enable"])
-    wait_for_replicator_exit(reader, 1, "the target replaced this source in a forced promotion")
+    admin.run(STANDBY["drill-promote"].text.replace("--drill", "--force"))
+    wait_for_replicator_exit(reader, 0, "demoted the source")
     admin.retry('[[ $(fairleadctl status || true) = *"Replication: demoted"* ]]')
-    admin.run(STANDBY["drill-disable"])
     admin.run(STANDBY["undo-demotion"])
     assert admin.retry("fairleadctl get during --print-value-only") == "1\n"
     finish("second")
