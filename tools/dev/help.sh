@@ -52,6 +52,7 @@ Testing the server and its tools:
       backup [NAME]     backups to a directory: corruption, links, mistyped flags           5 s
       replication [NAME]
                         standbys, and live migrations of etcd and kube-apiserver            3 min
+      histories         100 generated sequences of backups, restores and promotions         5 min
       io-threads [NAME] cluster, long-running and replication with two I/O threads;
                         from three CPUs on, also without I/O threads                        5 min
       console [NAME]    the web console in Chromium                                         2 min
@@ -68,11 +69,13 @@ Simulating, fuzzing and sanitizing:
       --seed S [--trace]
                         replay one seed                                                     1 s
       --replication     only the scenario with standby clusters
-      planted           check that the simulator finds each planted bug (separate build)    5 min
+      --histories       only the sequences of backups, restores and promotions              10 s
+      planted [--replication | --histories]
+                        check that the simulator finds each planted bug (separate build)    5 min
   fuzz [NAME ...] [--seconds S]
                         run each fuzz target for S seconds (default 60)                     6 min after a build
   test
-      sim [--seconds S] simulator seeds (default 150 s)
+      sim [--seconds S] simulator seeds (default 150 s), and 300 with --histories
       --sanitize asan   unit tests and simulator seeds under ASan and UBSan                 60 min, 20 min
       --sanitize tsan   multithreaded tests and three real members under TSan               60 min, 10 min
 
@@ -94,7 +97,8 @@ Testing compatibility with etcd and with earlier releases:
                         third-party tests and clients of the v2 API, on Fairlead or etcd    6 min, 2 min
       released [NAME]   compatibility with the data and interfaces of earlier releases      30 s
       upgrade [--short] [NAME]
-                        a rolling upgrade from each release, under load                     22 min, 2 min
+                        a rolling upgrade from each release, under load; backups and
+                        standbys across an upgrade, and the way back to etcd                22 min, 3 min
 
 Testing the operator:
   test

@@ -97,11 +97,12 @@ test_requirements() {
       echo +root +clone debootstrap
       [[ "$* " != *' conda '* ]] || echo +conda
       ;;
+    histories) echo @build faketime ;;
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;
     replication | io-threads) echo +history @interop ;;
-    upgrade) echo +history @build ;;
+    upgrade) echo +history @e2e ;;
     v2-clients) echo @v2_clients ;;
   esac
 }

@@ -54,7 +54,7 @@ read_sim_seconds() {
   sim_seconds=${BASH_REMATCH[1]}
 }
 
-# Runs the regression seeds, then random seeds for about sim_seconds.
+# Runs the regression seeds, random seeds for about sim_seconds, and 300 sequences of administrative commands.
 test_sim() {
   local seconds=$sim_seconds log=$log_dir/sim.log code=0
   say "Simulator: regression seeds, then random ones for about $seconds s"
@@ -64,6 +64,9 @@ test_sim() {
   code=0
   quietly "fresh seeds" "$log" "$bin_dir/fairlead-sim" --seconds "$seconds" --jobs "$jobs" || code=$?
   case_result $code "simulator, $(head -n 1 "$log"): $(tail -n 1 "$log")"
+  code=0 log=$log_dir/sim-histories.log
+  quietly "histories" "$log" "$bin_dir/fairlead-sim" --histories --seeds 300 --jobs "$jobs" || code=$?
+  case_result $code "simulator, histories, $(head -n 1 "$log"): $(tail -n 1 "$log")"
 }
 
 interop_setup() {
@@ -166,6 +169,8 @@ test_docs() {
 upgrade_setup() {
   local commit
   for commit in "${released_commits[@]}"; do release_programs "$commit" fairlead; done
+  release_programs b3cbb97 fairleadctl
+  go_programs etcd etcd35 etcd36
 }
 test_upgrade() {
   say "Upgrade from the releases ${released_commits[*]} under load"
@@ -178,6 +183,7 @@ backup_jobs() { pytest_job backup e2e/backup "$@"; }
 cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,io_threads}_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
+histories_jobs() { pytest_job histories e2e/replication/histories_test.py "$@"; }
 local_jobs() { pytest_job local e2e/local "$@"; }
 long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
 memory_jobs() { pytest_job memory e2e/memory "$@"; }
@@ -239,6 +245,7 @@ test_external() {
   console_jobs pages_test
   memory_jobs --short
   pytest_job migration e2e/replication/{etcd,apiserver}_test.py
+  histories_jobs
   commands_jobs --short
   examples_jobs
   discovery_jobs 5
@@ -281,7 +288,8 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | console | dev | long-running | memory | released | replication)
+    backup | cluster | console | dev | histories | long-running | memory | released | replication)
+      [ "$1" != histories ] || [ -n "${FAIRLEAD_SEED:-}" ] || export FAIRLEAD_SEEDS=${FAIRLEAD_SEEDS:-100}
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench
       "${1//-/_}_jobs" "${@:2}"
@@ -292,7 +300,7 @@ verb_test() {
       ;;
     upgrade)
       shift
-      build_programs fairlead
+      build_programs fairlead fairleadctl
       test_upgrade "$@"
       ;;
     local)
