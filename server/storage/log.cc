@@ -150,8 +150,10 @@ Result<std::shared_ptr<LogSegment>> make_segment(io::Disk& disk, const Order& or
   auto segment = std::make_shared<LogSegment>();
   segment->number = order.number;
   segment->path = order.dir + "/" + log_segment_name(order.log_id, order.number);
-  if (order.spare && !disk.exists(segment->path))  // a retry may have renamed it already
-    RETURN_IF_ERROR(disk.rename(order.dir + "/" + log_spare_name(*order.spare), segment->path));
+  // An earlier attempt may have renamed the spare already, or have left an empty file that the spare replaces.
+  if (const std::string spare = order.dir + "/" + log_spare_name(order.spare.value_or(0));
+      order.spare && disk.exists(spare))
+    RETURN_IF_ERROR(disk.rename(spare, segment->path));
   ASSIGN_OR_RETURN(segment->writer, disk.open(segment->path, io::OpenMode::kLog));
   ASSIGN_OR_RETURN(segment->size_bytes, segment->writer->size());
   const uint64_t bytes = affordable(disk, order, segment->size_bytes);

@@ -58,6 +58,7 @@ class FakeDisk : public io::Disk {
   uint64_t mutations = 0;
   uint64_t truncations = 0;
   uint64_t cut_at = 0;  // throws Cut before mutation number cut_at; 0 = never
+  bool full = false;    // Files can be overwritten, but cannot grow.
   int fail_writes = 0;  // the next n writes to files fail with ENOSPC
   int fail_syncs = 0;
   int fail_opens = 0;  // with EMFILE
@@ -285,6 +286,7 @@ class FakeFile : public io::File {
   Status write_at(uint64_t offset, std::string_view data) override {
     disk_->mutation();
     if (disk_->fail_writes > 0 && --disk_->fail_writes >= 0) return io_error("write", 28);
+    if (disk_->full && offset + data.size() > node_->seen.size()) return io_error("write", 28);
     node_->write(offset, data);
     return {};
   }
@@ -298,6 +300,7 @@ class FakeFile : public io::File {
   Status reserve(uint64_t size) override {
     disk_->mutation();
     if (disk_->fail_writes > 0 && --disk_->fail_writes >= 0) return io_error("reserve", 28);
+    if (disk_->full && size > node_->seen.size()) return io_error("reserve", 28);
     node_->resize(size);
     return {};
   }
