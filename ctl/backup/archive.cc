@@ -145,7 +145,7 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir) {
     out.push_back(std::move(b));
   }
   std::stable_sort(out.begin(), out.end(), [](const Backup& a, const Backup& b) {
-    const auto order = [](const Manifest& m) { return std::tuple(m.created, m.created_millis, m.revision); };
+    const auto order = [](const Manifest& m) { return std::tuple(m.created, m.revision, m.created_millis); };
     return order(a.manifest) < order(b.manifest);
   });
   return out;

@@ -348,6 +348,17 @@ void check_source_is_lost(const ClientOptions& source, Process& process, const C
                          ". If you are sure that it accepts no writes, omit --from");
 }
 
+// A standby that has lost its data and restarted is a primary too, but promoting it again is no success.
+void check_was_promoted(Context& c, const ClusterStatus& primary) {
+  if (primary.timelines_size() < 2 && (primary.revision() <= 1 || c.given("from")))
+    fail(kExitError, "the cluster is a primary that was never promoted, at revision " +
+                         std::to_string(primary.revision()) +
+                         "; nothing was changed. Check --endpoints. If this was the standby, it has lost its data: "
+                         "restore a backup");
+  const uint64_t expected = goal_of(c).timeline;
+  if (expected != 0 && replicator::successor_of(expected, primary) == nullptr) check_timeline(c, primary);
+}
+
 void promote(Context& c) {
   begin_result(c, backup::Reason::kError);
   Process process;
@@ -368,7 +379,10 @@ void promote(Context& c) {
                          ? "the cluster is a primary, and not a standby; nothing was changed"
                          : "the cluster is a copy from a drill, which may have test data and lacks all later writes of "
                            "its source. To keep its data anyway, save a snapshot of it and restore that");
-  if (status.role() == ClusterStatus::PRIMARY) return output.primary(cluster, "The cluster", false);
+  if (status.role() == ClusterStatus::PRIMARY) {
+    check_was_promoted(c, status);
+    return output.primary(cluster, "The cluster", false);
+  }
   check_timeline(c, status);
   const ClientOptions source = c.given("from") ? side_options(c, "from") : ClientOptions();
   if (c.given("from")) check_source_is_lost(source, process, status);

@@ -25,14 +25,34 @@ Status cluster_error(Client& client, const grpc::Status& status) {
 }
 
 // Returns an empty status for etcd, for a proxy, and below feature level 8.
-replicator::ClusterStatus replication_status(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+Result<replicator::ClusterStatus> replication_status(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
   grpc::ClientContext context;
   client.prepare(context, true);
   fairleadpb::ReplicationStatusRequest request;
   request.set_serializable(true);
   replicator::ClusterStatus status;
-  const bool ok = fairleadpb::Replication::NewStub(channel)->Status(&context, request, &status).ok();
-  return ok && !status.ancestry().empty() ? status : replicator::ClusterStatus();
+  const grpc::Status result = fairleadpb::Replication::NewStub(channel)->Status(&context, request, &status);
+  if (!result.ok() && result.error_code() != grpc::StatusCode::UNIMPLEMENTED) return unavailable(error_text(result));
+  return status.ancestry().empty() ? replicator::ClusterStatus() : status;
+}
+
+// A gRPC proxy makes up its member list, which has no cluster ID.
+bool is_proxy(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+  grpc::ClientContext context;
+  client.prepare(context, true);
+  pb::MemberListResponse list;
+  return pb::Cluster::NewStub(channel)->MemberList(&context, pb::MemberListRequest(), &list).ok() &&
+         list.header().cluster_id() == 0;
+}
+
+// An older release does not respond without a quorum, and a backup without its timeline is better than none.
+replicator::ClusterStatus status_or_warning(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+  Result<replicator::ClusterStatus> status = replication_status(client, channel);
+  if (!status.is_ok()) status = replication_status(client, channel);
+  if (!status.is_ok() || (status->ancestry().empty() && is_proxy(client, channel)))
+    fprintf(stderr, "Warning: this backup does not record its timeline, so a restore chooses it by its time: %s\n",
+            status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(status.status()).c_str());
+  return status.is_ok() ? *std::move(status) : replicator::ClusterStatus();
 }
 
 // Returns the manifest fields that are known before the transfer.
@@ -87,16 +107,18 @@ Result<backup::Backup> save_member(Client& client, const std::string& endpoint, 
   const std::shared_ptr<grpc::Channel> channel = open_channel(client.options(), endpoint, true);
   const auto member = pb::Maintenance::NewStub(channel);
   for (int tried = 1;; tried++) {
-    const replicator::ClusterStatus before = replication_status(client, channel);
     ASSIGN_OR_RETURN(backup::Manifest metadata, initial_manifest(client, *member, target.name));
+    const replicator::ClusterStatus before = status_or_warning(client, channel);
+    if (!before.ancestry().empty()) metadata.revision = before.revision();
     metadata.ancestry = replicator::ancestry_of(before);
     metadata.primary = before.role() == replicator::ClusterStatus::PRIMARY;
     if (before.seeding()) metadata.revision = before.complete_revision();
     const backup::Produce produce = [&](backup::Sink& to) -> Status {
       RETURN_IF_ERROR(stream(client, *member, to));
-      const state::Ancestry after =
-          metadata.ancestry.empty() ? metadata.ancestry : replicator::ancestry_of(replication_status(client, channel));
-      if (after.empty() || after.back().id == metadata.ancestry.back().id) return {};
+      if (metadata.ancestry.empty()) return {};
+      const Result<replicator::ClusterStatus> after = replication_status(client, channel);
+      if (!after.is_ok() || state::timeline_of(replicator::ancestry_of(*after)) == metadata.ancestry.back().id)
+        return {};
       return backup::failure(Reason::kAlreadyExists, "the cluster changed its timeline during the snapshot");
     };
     Result<backup::Backup> saved =

@@ -317,7 +317,8 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   if (std::error_code error; fs::equivalent(location.url(), scratch, error))
     return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
   archive::Catalog catalog(*location.store);
-  ASSIGN_OR_RETURN(const archive::Contents contents, archive::read_contents(catalog, location, name));
+  ASSIGN_OR_RETURN(const archive::Contents contents,
+                   archive::read_contents(catalog, location, name, goal_of(c).timeline));
   record_whether_empty(location, contents);
   const archive::Recovery recovery = recovery_of(c, location, contents, key);
   if (recovery.goal.is_latest() && recovery.goal.timeline == 0) {

@@ -233,6 +233,21 @@ TEST(Findings, HistoryAndVersions) {
   EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail version"}));
 }
 
+TEST(Findings, ThePrimaryMissesItsArchiver) {
+  const auto after = [](int64_t silence) {
+    Survey s = healthy();
+    s.members[0] = member(1,
+                          "fairlead_replication_info{role=\"primary\",timeline=\"a\"} 1\n"
+                          "fairlead_replication_reader_last_seen_timestamp_seconds{reader=\"archive prod\"} 1000\n"
+                          "fairlead_unix_time_seconds " +
+                              std::to_string(1000 + silence) + "\n");
+    return complaints(diagnose_all(s));
+  };
+  EXPECT_EQ(after(30), Lines{});
+  EXPECT_EQ(after(90), Lines{"warn replication"});
+  EXPECT_EQ(after(8 * kDay), Lines{});
+}
+
 TEST(Findings, Certificates) {
   Certificate good{"CN=m1", kNow - kDay, kNow + 365 * kDay, false};
   Certificate soon = good, ended = good, later = good;

@@ -6,5 +6,5 @@ fairlead_library(fairlead_state
 fairlead_test(state_test
   SOURCES state_test.cc member_change_test.cc membership_test.cc replacement_test.cc requests_test.cc term_history_test.cc
     v2_tree_test.cc version_test.cc
-  SOURCES auth_test.cc
+  SOURCES ancestry_test.cc auth_test.cc
   DEPS fairlead_state)

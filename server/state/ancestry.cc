@@ -23,6 +23,13 @@ Origin parse_origin(std::string_view name) {
   return found == kOriginNames.end() ? Origin::kUnknown : static_cast<Origin>(found - kOriginNames.begin());
 }
 
+bool is_drill(const Ancestry& ancestry) {
+  const auto last = std::find_if(ancestry.rbegin(), ancestry.rend(), [](const Branch& branch) {
+    return branch.origin == Origin::kDrill || branch.origin == Origin::kRestore || branch.origin == Origin::kImport;
+  });
+  return last != ancestry.rend() && last->origin == Origin::kDrill;
+}
+
 void add_branch(Ancestry& ancestry, const Branch& branch) {
   if (ancestry.size() >= kAncestryMax) ancestry.erase(ancestry.begin());
   ancestry.push_back(branch);

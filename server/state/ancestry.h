@@ -44,6 +44,8 @@ struct Branch {
 // Oldest first. Each timeline is the parent of the next, and the last is the cluster's own.
 using Ancestry = std::vector<Branch>;
 inline uint64_t timeline_of(const Ancestry& ancestry) { return ancestry.empty() ? 0 : ancestry.back().id; }
+// The data of a drill stays test data through later failovers. Only a restore makes it an ordinary history.
+bool is_drill(const Ancestry& ancestry);
 void add_branch(Ancestry& ancestry, const Branch& branch);  // drops the oldest timeline at the limit
 std::string encode_ancestry(const Ancestry& ancestry);
 Result<Ancestry> decode_ancestry(std::string_view bytes);

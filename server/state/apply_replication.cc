@@ -62,6 +62,7 @@ void State::apply_first_timeline(Index index, Effects& out) {
   if (!replication_.timelines.empty()) {
     // The cluster was archived or replicated at feature level 7, and keeps the ID that its backups have.
     own.id = replication_.timelines.front().id;
+    // It may have had data before, even if it has none now, so it does not count as created empty.
     if (own.origin == Origin::kCreated || own.branch_revision == 1) own = {.id = own.id, .began_ms = own.began_ms};
     if (own.origin == Origin::kUnknown) provenance_.ancestry = {Branch(own)};
     align_ancestry(provenance_.ancestry, replication_.timelines);

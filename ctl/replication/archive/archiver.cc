@@ -313,8 +313,12 @@ Status Archiver::remove_files(const Contents& contents) {
       session_.report(swept.status());
   }
   if (options_.window_ms == 0 || (current_ && current_->dir() == unusable_)) return first_error;
+  // The short window of a test copy must not expire the archive of production.
+  const std::vector<uint64_t> current = contents.inventory.current_timelines(session_.unix_ms());
+  const bool alone = !contents.inventory.is_drill(timeline_) &&
+                     std::ranges::all_of(current, [this](uint64_t id) { return id == timeline_; });
   for (const Generation* expired : expired_generations(contents, options_.window_ms, session_.unix_ms()))
-    if (!is_in_use(*expired) && note(remove_generation(*store_, *expired)))
+    if ((alone || expired->timeline == timeline_) && !is_in_use(*expired) && note(remove_generation(*store_, *expired)))
       session_.env.log("removed " + store_->url(expired->dir) + ", which has left the recovery window");
   return first_error;
 }

@@ -5,6 +5,7 @@
 
 #include "base/join.h"
 #include "base/planted.h"
+#include "base/text.h"
 
 namespace fairlead::archive {
 
@@ -68,22 +69,27 @@ Result<Listing> read_archives(Catalog& catalog, const backup::Location& location
   return listing;
 }
 
-Status check_readable(const backup::Store& store, const Listing& listing) {
-  for (const std::string& name : listing.unreadable)
-    if (name.find("/timelines/") != std::string::npos || name.ends_with("/archive/"))
-      return failure(Reason::kAccessDenied, "cannot read " + store.url(name) +
-                                                ", so it is unknown which backup is the latest. Check its permissions, "
-                                                "or pass the URL of the backup that you want");
-  return {};
-}
-
-Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name) {
+Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name,
+                               uint64_t timeline) {
   Result<std::vector<backup::Candidate>> backups = backup::candidates(location, name);
   if (backups.code() != Code::kNotFound) RETURN_IF_ERROR(backups.status());
   ASSIGN_OR_RETURN(Listing listing, read_archives(catalog, location, name));
-  RETURN_IF_ERROR(check_readable(*location.store, listing));
-  return make_contents(*location.store, std::move(listing),
-                       backups.is_ok() ? *backups : std::vector<backup::Candidate>());
+  Contents contents =
+      make_contents(*location.store, std::move(listing), backups.is_ok() ? *backups : std::vector<backup::Candidate>());
+  for (const std::string& path : contents.archive.unreadable) {
+    // Backups repeat what the record of their timeline says.
+    const auto is_its_record = [&](uint64_t id) {
+      return contents.inventory.is_recorded(id) && path.ends_with("/" + hex(id) + ".json");
+    };
+    const bool may_hide_timeline = timeline == 0 && path.find("/timelines/") != std::string::npos &&
+                                   std::ranges::none_of(contents.inventory.timelines(), is_its_record);
+    if (may_hide_timeline || path.ends_with("/archive/"))
+      return failure(Reason::kAccessDenied,
+                     "cannot read " + location.store->url(path) +
+                         ", so it is unknown which backup is the latest. Check its permissions and "
+                         "content, or pass the URL of the backup that you want");
+  }
+  return contents;
 }
 
 Handover handover_to(const Contents& contents, const Generation& next) {

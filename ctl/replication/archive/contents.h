@@ -20,9 +20,10 @@ Contents make_contents(const backup::Store& store, Listing archive, std::vector<
 
 // Returns the archives below the location. `name` is a --name, "*" for all, or empty if there must be only one.
 Result<Listing> read_archives(Catalog& catalog, const backup::Location& location, const std::string& name);
-// Adds the snapshots. Fails if a folder that could hold a later history cannot be read.
-Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name);
-Status check_readable(const backup::Store& store, const Listing& listing);
+// Adds the snapshots. Fails if something unreadable could hide a later history, or a later part of `timeline` if the
+// user has chosen one.
+Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name,
+                               uint64_t timeline = 0);
 
 // A range of revisions between two generations of one line, which may be on different timelines.
 struct Handover {

@@ -16,7 +16,8 @@ using state::Origin;
 using ItemFilter = std::function<bool(const Item&)>;
 
 constexpr std::string_view kUnknownAncestry =
-    "this backup does not record its ancestry, because etcd or an older release wrote it, so it was chosen by its time";
+    "this backup was chosen by its time. It does not record its ancestry, because it comes from etcd, from an older "
+    "release, or through a gRPC proxy";
 
 Status refusal(const Inventory& inventory, const std::string& problem, const std::vector<uint64_t>& choices) {
   std::string text = problem + ". Choose one with --timeline, or pass the URL of a backup:";
@@ -100,18 +101,26 @@ Result<std::vector<Stage>> latest_of_line(const Inventory& inventory, const Ance
   int64_t line_ms = inventory.began_ms(line.back().id);
   for (const Item& item : inventory.items)
     if (item.timeline == line.back().id && item.complete) line_ms = std::max(line_ms, item.last_ms);
+  // A snapshot without a readable manifest, or one of an older release, has its time in whole seconds.
+  const auto is_newer = [&](const Item& item) {
+    return item.last_ms > line_ms ||
+           (item.last_ms / 1000 == line_ms / 1000 && item.last_revision > inventory.last_revision(line.back().id));
+  };
   const auto unrecorded = [&](bool newer) {
     Stage stage = stage_of(inventory, 0, [&](const Item& item) {
-      return !inventory.is_recorded(item.timeline) && (item.last_ms > line_ms) == newer;
+      return !inventory.is_recorded(item.timeline) && is_newer(item) == newer;
     });
     stage.warning = kUnknownAncestry;
     return stage;
   };
   if (line.front().origin == Origin::kCreated) {
+    // A damaged backup still shows that there was other data. Times within a second of the creation prove nothing.
+    const bool written = inventory.last_revision(line.back().id) > 1;
     const Item* earlier = nullptr;
     for (const Item& item : inventory.items)
-      if (!inventory.is_recorded(item.timeline) && item.complete && item.last_revision > 1 &&
-          item.last_ms < line.front().began_ms - 1000 && (earlier == nullptr || item.last_ms > earlier->last_ms))
+      if (!inventory.is_recorded(item.timeline) && item.last_revision > 1 &&
+          item.last_ms < line.front().began_ms - (written || item.complete ? 1000 : 0) &&
+          (earlier == nullptr || item.last_ms > earlier->last_ms))
         earlier = &item;
     if (earlier != nullptr)
       return refusal(inventory,
@@ -128,7 +137,7 @@ Result<std::vector<Stage>> latest(const Inventory& inventory, const Request& req
   const std::vector<uint64_t> current = inventory.current_timelines(request.now_ms);
   if (current.size() > 1) return refusal(inventory, "several histories are current", current);
   if (current.size() == 1) return latest_of_line(inventory, inventory.ancestry(current.front()), false);
-  // Only a drill, or a timeline whose successor has nothing to restore, can be left.
+  // No timeline is current. Any recorded backup is of a drill, or of a timeline whose successor has no backup.
   const auto is_recorded = [&](const Item& item) { return inventory.is_recorded(item.timeline); };
   if (std::ranges::any_of(inventory.items, [&](const Item& item) { return is_recorded(item) && item.complete; }))
     return refusal(inventory, "no backup here belongs to a current history, and that of a drill is never the default",

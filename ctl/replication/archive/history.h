@@ -46,7 +46,7 @@ class Inventory {
   std::vector<uint64_t> current_timelines(int64_t now_ms) const;
   std::string describe(uint64_t timeline) const;
 
-  bool are_related(uint64_t a, uint64_t b) const;  // false only if the records show that they are not
+  bool are_related(uint64_t a, uint64_t b) const;  // Timelines of unknown origin count as related.
   bool is_drill(uint64_t timeline) const;
   bool is_ancestor(uint64_t ancestor, uint64_t of) const;
   int64_t began_ms(uint64_t timeline) const;

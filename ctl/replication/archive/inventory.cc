@@ -44,14 +44,15 @@ bool Inventory::is_recorded(uint64_t timeline) const {
 }
 
 bool Inventory::is_drill(uint64_t timeline) const {
-  return ancestry(timeline).back().origin == Origin::kDrill && !PLANTED(kDrillIsDefault);
+  return state::is_drill(ancestry(timeline)) && !PLANTED(kDrillIsDefault);
 }
 
 bool Inventory::is_ancestor(uint64_t ancestor, uint64_t of) const {
   return ancestor != of && std::ranges::count(ancestry(of), ancestor, &state::Branch::id) > 0;
 }
 
-// Without a common ancestor, the later of the two histories may still come from a backup of the earlier.
+// Two timelines without a common ancestor are unrelated if one of them descends from a cluster that was created empty.
+// The exception is a later restore of a backup without ancestry, because that backup may be of this very cluster.
 bool Inventory::are_related(uint64_t a, uint64_t b) const {
   const state::Ancestry first = ancestry(a), second = ancestry(b);
   if (std::ranges::find_first_of(first, second, {}, &state::Branch::id, &state::Branch::id) != first.end()) return true;
@@ -123,9 +124,10 @@ std::vector<uint64_t> Inventory::current_timelines(int64_t now_ms) const {
   const std::vector<uint64_t> all = timelines();
   std::vector<uint64_t> current;
   for (const uint64_t id : all) {
+    // A damaged backup counts, because an unrelated history is no substitute for it.
     const auto has_backups = [&](uint64_t timeline) {
-      return std::ranges::any_of(items,
-                                 [&](const Item& i) { return i.timeline == timeline && (i.complete || i.broken); });
+      return std::ranges::any_of(
+          items, [&](const Item& i) { return i.timeline == timeline && (i.complete || i.broken || i.snapshot); });
     };
     const auto descends = [&](uint64_t other) { return is_ancestor(id, other) && !is_drill(other); };
     // A timeline without backups matters if it is the newest of a line that has some.

@@ -12,6 +12,20 @@ using replicator::ClusterStatus;
 
 namespace {
 
+Answer is_live_source(const ClusterStatus& source, const ClusterStatus& standby, const std::string& endpoint) {
+  if (source.role() != ClusterStatus::PRIMARY) return Answer::no("");
+  const uint64_t timeline = replicator::timeline_of(standby);
+  if (replicator::timeline_of(source) == timeline || replicator::successor_of(timeline, source) != nullptr)
+    return Answer::yes(endpoint);
+  // A source that has restarted empty is lost. A restored one, or one behind a gRPC proxy, only looks different.
+  const state::Ancestry line = replicator::ancestry_of(source);
+  if (source.revision() <= 1 || (line.size() == 1 && line.front().origin == state::Origin::kCreated))
+    return Answer::no("");
+  return Answer::unknown(endpoint +
+                         " accepts writes, but on another timeline than the standby's. It may be a proxy "
+                         "for the source, or the source may have been restored");
+}
+
 Answer member_accepts_writes(replicator::Environment& env, const ClientOptions& member, const ClusterStatus& standby) {
   constexpr int64_t kElectionMs = 6000, kPauseMs = 200;
   const std::string& endpoint = member.endpoints.front();
@@ -20,12 +34,7 @@ Answer member_accepts_writes(replicator::Environment& env, const ClientOptions& 
   const int64_t election_end = env.now_ms() + kElectionMs;
   for (int attempts_with_leader = 0;; env.wait(kPauseMs, nullptr)) {
     const Result<ClusterStatus> status = source.status();
-    if (status.is_ok()) {
-      const uint64_t timeline = replicator::timeline_of(standby);
-      const bool related =
-          replicator::timeline_of(*status) == timeline || replicator::successor_of(timeline, *status) != nullptr;
-      return related && status->role() == ClusterStatus::PRIMARY ? Answer::yes(endpoint) : Answer::no("");
-    }
+    if (status.is_ok()) return is_live_source(*status, standby, endpoint);
     if (!replicator::is_retryable(status.status())) return Answer::unknown(message_of(status.status()));
     const EndpointState state = probe_endpoints(member).front();
     if (state.kind == EndpointState::kUnreachable) return Answer::no("");

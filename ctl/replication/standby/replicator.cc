@@ -22,7 +22,7 @@ Status with_advice(const Status& divergence) {
                              "source, use a new, empty cluster");
 }
 
-// Returns the timeline with which a forced promotion has replaced `old`, if that is still a primary.
+// If `old` is still a primary, returns the timeline with which a forced promotion of `other` has replaced it.
 const fairleadpb::Timeline* replacement_of(const ClusterStatus& old, const ClusterStatus& other) {
   const fairleadpb::Timeline* next = successor_of(timeline_of(old), other);
   return old.role() == ClusterStatus::PRIMARY && next != nullptr && next->forced() ? next : nullptr;
@@ -57,7 +57,7 @@ Status Replicator::run_once() {
     RETURN_IF_ERROR(check_not_promoted());
     return attach_and_copy(false);
   }
-  if (target().timelines().rbegin()->forced()) {
+  if (const fairleadpb::Timeline* next = successor_of(followed_, target()); next != nullptr && next->forced()) {
     RETURN_IF_ERROR(read_source());
     RETURN_IF_ERROR(timeline_of(source_status_) == followed_ ? demote_source() : check_not_promoted());
   }
@@ -109,6 +109,8 @@ Status Replicator::fence() {
     if (target().role() != ClusterStatus::PRIMARY)
       return failed_precondition("the source was not demoted, because the target has not replaced it");
     if (is_drill(target()) || replacement_of(target(), source_status_) != nullptr) return check_not_promoted();
+    if (is_drill(source_status_))
+      return failed_precondition("the source is a copy from a drill, which the target has not replaced");
     return unavailable("the source is a primary with another history: stop it, or recreate it as a standby");
   });
 }

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/planted.h"
+#include "base/text.h"
 
 namespace fairlead::replicator {
 namespace {
@@ -41,6 +42,9 @@ Status Switchover::check_finished(const ClusterStatus& target) {
   const uint64_t replaced = target.timelines(target.timelines_size() - 2).id();
   const Result<ClusterStatus> source = source_.status();
   if (is_retryable(source.status())) {
+    if (options_.timeline != 0 && options_.timeline != replaced)
+      return failed_precondition("the target is a primary, but has replaced timeline " + hex(replaced) + ", not " +
+                                 hex(options_.timeline));
     if (options_.timeline == replaced || confirmed() || PLANTED(kSilenceIsSuccess)) return {};
     return unavailable(std::string(source.status().message()) +
                        ". The target is a primary after an earlier switchover, but it is unknown whether that was from "

@@ -79,9 +79,7 @@ state::Ancestry ancestry_of(const ClusterStatus& status) {
   return ancestry;
 }
 
-bool is_drill(const ClusterStatus& status) {
-  return !status.ancestry().empty() && status.ancestry().rbegin()->origin() == fairleadpb::Branch::DRILL;
-}
+bool is_drill(const ClusterStatus& status) { return state::is_drill(ancestry_of(status)); }
 
 const fairleadpb::Timeline* successor_of(uint64_t parent, const ClusterStatus& cluster) {
   for (int i = 1; i < cluster.timelines_size(); ++i)
