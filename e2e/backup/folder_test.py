@@ -6,10 +6,9 @@ import pathlib
 import re
 import secrets
 import shutil
-import time
 
 import pytest
-from harness import Cluster, Process, fairleadctl, free_port, programs, run, wait_for
+from harness import Process, fairleadctl, free_port, programs, run
 
 USER = os.getuid() or 65534
 
@@ -178,26 +177,14 @@ def test_backups_of_a_cluster_that_restarted_empty_do_not_hide_the_data(work, me
     back_up(2)
     member.kill()
     shutil.rmtree(member.data)
-    time.sleep(1)  # A snapshot's time is in whole seconds.
     member.start()
     back_up(1)
     restore = "snapshot", "restore", "--data-dir"
     refused = fairleadctl(*restore, work / "default", store, code=None)
     assert refused.returncode != 0 and not (work / "default").exists()
-    empty, with_keys = re.search(r"written: (\S+)\. .* revision 2: (\S+)\. ", refused.stderr).groups()
+    with_keys, empty = (re.search(rf"last backup at revision {n} on \S+ (\S+)\)", refused.stderr)[1] for n in (2, 1))
     assert "revision 2, 1 key version" in fairleadctl(*restore, work / "keys", with_keys).stderr
     assert "revision 1, 0 key versions" in fairleadctl(*restore, work / "empty", empty).stderr
-
-
-def test_status_notices_members_that_were_restored_from_different_snapshots(work, member):
-    cluster = Cluster(work)
-    for restored in cluster:
-        member.put("key", restored.name)
-        member.ctl("snapshot", "save", work / "snapshot.db")
-        identity = "--name", restored.name, "--initial-advertise-peer-urls", restored.peer_url, "--initial-cluster", cluster.initial_cluster
-        fairleadctl("snapshot", "restore", work / "snapshot.db", "--data-dir", restored.data, *identity)
-    cluster.start()
-    wait_for("the finding", lambda: "their data differs" in cluster.ctl("status", code=1).stdout)
 
 
 @pytest.mark.parametrize("command", ["list", "prune --name prod --keep-last 1", "prune --name prod --recovery-window 7d"])

@@ -192,6 +192,13 @@ def test_locks_and_mirrors_respect_the_namespace_of_a_proxy(member):
             wait_for("the copy", lambda: ctl(member, "get", "team/shop/color"))
 
 
+def test_a_restarted_mirror_warns_that_deleted_keys_remain(member):
+    for key in "shop/new", "copy/deleted":
+        ctl(member, "put", key, "value")
+    with running(command(member, "make-mirror", "--prefix=shop/", "--dest-prefix=copy/", member.url)) as mirror:
+        read_until(mirror.stdout, "the destination already has 1 key")
+
+
 def test_a_mirror_into_its_own_source_is_rejected(member):
     ctl(member, "put", "shop/shop/color", "red")
     alias = member.address

@@ -4,9 +4,10 @@ import json
 import os
 import secrets
 import signal
+import time
 
 import pytest
-from harness import Cluster, Process, b64, programs, run, wait_for
+from harness import Cluster, Process, b64, free_port, programs, run, wait_for
 from sites import Link, Pair, enable_auth, hashes, read, role, wait_for_more, writing
 
 VERSIONS = "3.4", "3.5", "3.6", "3.7"
@@ -131,7 +132,8 @@ def test_an_interrupted_switchover_is_rolled_back_aborted_or_finished(pair):
     assert "add --source-isolated" in pair.error("switchover", "--yes", "--command-timeout=2s")
     pair.run("switchover", "--yes", "--source-isolated")
     assert pair.target[0].get("key") == "third"
-    assert "is already the primary" in pair.run("switchover", "--yes").stdout
+    assert "--source-isolated" in pair.error("switchover", "--yes", "--command-timeout=2s")
+    assert "is already the primary" in pair.run("switchover", "--yes", "--source-isolated").stdout
 
 
 def test_only_one_of_two_standbys_can_be_promoted(pair, work):
@@ -236,3 +238,58 @@ def test_status_does_not_take_the_fence_for_corruption(pair):
     fence(pair).kill()
     output = pair.source.ctl("status", code=None).stdout
     assert "switchover --abort" in output and "delete its data" not in output
+
+
+def test_a_member_that_never_started_is_not_awaited(pair):
+    pair.source.ctl("member", "add", "spare", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+    pair.replicate()
+    assert 'have stopped: "etcd0".' in pair.run("switchover", "--dry-run").stdout
+    switchover = fence(pair)
+    switchover.wait_for_log('still running: member "etcd0"')
+    pair.source.kill()
+    assert switchover.wait() == 0
+
+
+def test_the_dry_run_finds_a_member_whose_stop_cannot_be_seen(work):
+    pair = start_pair(work, flags=[f"--advertise-client-urls=http://127.0.0.1:{free_port()}"])
+    pair.replicate()
+    assert "cannot tell when etcd has stopped" in pair.error("switchover", "--dry-run")
+    pair.run("switchover", "--dry-run", "--source-isolated")
+
+
+def test_a_service_that_refuses_new_connections_is_not_a_stopped_etcd(work):
+    port = free_port()
+    service = Link([port])
+    source = Cluster(work, 1, name="etcd", program=programs.etcd(), port=port, flags=[f"--advertise-client-urls=http://{service.address}"])
+    pair = Pair(source.start(), Cluster(work, 1).start())
+    pair.flags[0] = f"--from={service.address}"
+    pair.replicate()
+    switchover = fence(pair)
+    service.refuse_new_connections()  # The fence has failed the readiness probe.
+    time.sleep(2)
+    assert switchover.running() and role(pair.target) == "standby"
+    source.kill()
+    assert switchover.wait() == 0
+
+
+@pytest.mark.long
+def test_a_new_password_on_etcd_3_4_reaches_the_standby(work):
+    pair, password = start_pair(work, "3.4", ["--bcrypt-cost=4"]), secrets.token_hex(8)
+    enable_auth(pair.source, password)
+    root = f"--user=root:{password}"
+    for command in "user add app:first", "user grant-role app root":
+        pair.source.ctl(root, *command.split())
+    pair.flags.append(root)
+    pair.replicate().wait_for_log("does not report changes of passwords")
+    pair.source.ctl(root, "user", "passwd", "app", "--interactive=false", input=password + "\n")
+    wait_for("the new password", lambda: read(pair.target, f"--user=app:{password}"), 120)
+
+
+def test_a_port_that_serves_only_grpc_is_explained(work):
+    http_port = free_port()
+    source = Cluster(work, 1, name="etcd", program=programs.etcd(version="3.5"))
+    source[0].spawn(f"--listen-client-http-urls=http://127.0.0.1:{http_port}").wait_until("etcd", lambda: source.ctl("put", "key", "value"))
+    pair = Pair(source, Cluster(work, 1).start())
+    assert "--drop-v2" in pair.error("replicate")
+    pair.spawn("replicate", "--drop-v2")
+    wait_for("the first copy", lambda: read(pair.target).get("count"))

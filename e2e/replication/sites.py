@@ -124,9 +124,15 @@ class Link:
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
+    def refuse_new_connections(self) -> None:
+        self._listener.shutdown(socket.SHUT_RDWR)
+
     def _accept(self) -> None:
         while True:
-            client = self._listener.accept()[0]
+            try:
+                client = self._listener.accept()[0]
+            except OSError:
+                return
             for port in self.ports:
                 with contextlib.suppress(OSError):
                     server = socket.create_connection(("127.0.0.1", port))

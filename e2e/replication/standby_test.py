@@ -1,11 +1,13 @@
 """Replication, switchover and forced promotion between Fairlead clusters."""
 
+import base64
 import json
 import secrets
 import shutil
 import socket
 import time
 
+import grpc_raw
 import pytest
 from harness import Cluster, Process, b64, fairleadctl, programs, wait_for
 from sites import Link, Pair, enable_auth, read, role, wait_for_more, writing
@@ -63,6 +65,11 @@ def test_a_standby_is_healthy_and_rejects_what_needs_the_primary(pair, work):
     for command in "put a b", "del key", "get key", "lease grant 5", "compaction 2", "role add r":
         result = target.ctl(*command.split(), code=None)
         assert result.returncode != 0 and "this cluster is a standby" in result.stderr, command
+    with grpc_raw.Connection(target[0].port) as connection:
+        rejection = connection.open("/etcdserverpb.KV/Put")
+        connection.send_message(rejection, grpc_raw.field(1, b"key"), end=True)
+        connection.wait(lambda: rejection.over)
+    assert b"ROLE_STANDBY" in base64.b64decode(rejection.headers["grpc-status-details-bin"])
     assert "standby" in target[0].request("PUT", "/v2/keys/a").text
     assert [target[0].request("GET", path).status for path in ("/readyz", "/readyz/primary")] == [200, 503]
     assert pair.source[0].request("GET", "/readyz/primary").status == 200
@@ -338,4 +345,4 @@ def test_a_switchover_fails_if_its_source_rejects_the_login(work):
 
 
 def test_promote_does_not_warn_about_its_endpoints(member):
-    assert "no effect" not in member.ctl("promote").stderr
+    assert "no effect" not in member.ctl("promote", code=None).stderr

@@ -2,7 +2,6 @@
 
 import collections
 import datetime
-import json
 import os
 import random
 import re
@@ -11,81 +10,11 @@ import shutil
 import time
 
 import pytest
+from archives import Archive
 from backup_support import Bucket, fails, save, snapshot
-from harness import Cluster, Member, Process, b64, free_port, programs, request, wait_for
+from harness import Cluster, Member, b64, free_port, programs, request, wait_for
 
 EVERYTHING = {"key": b64("\0"), "range_end": b64("\0")}
-
-
-class GracefulProcess(Process):
-    def __exit__(self, *_):
-        assert self.stop() == 0, self.log()
-
-
-class Archive:
-    def __init__(self, work, source, url=None, env=None):
-        self.work, self.source, self.url, self.env = work, source, url or work / secrets.token_hex(4), env
-        self.key = work / secrets.token_hex(4)
-        self.key.write_text(secrets.token_hex(32))
-        self.key_flag = f"--encryption-key-file={self.key}"
-
-    def spawn(self, *args, env=None):
-        return GracefulProcess(
-            self.work / f"archive-{secrets.token_hex(4)}.log", programs.FAIRLEADCTL, *args, self.key_flag, env=env or self.env
-        ).spawn()
-
-    def start(self, *flags, env=None, wait=True):
-        process = self.spawn(
-            *self.source.client_flags(),
-            "snapshot",
-            "archive",
-            f"--to={self.url}",
-            "--name=prod",
-            "--upload-interval=100ms",
-            *flags,
-            env=env,
-        )
-        if wait:
-            process.wait_for_log("archiving changes to")
-        return process
-
-    def spans(self, state="recoverable"):
-        listed = json.loads(snapshot("list", self.url, "-w=json", env=self.env).stdout)
-        return [span for span in listed.get("archive", []) if span["state"].startswith(state)]
-
-    def wait_for(self, revision):
-        wait_for(f"revision {revision} in the archive", lambda: [span["lastRevision"] >= revision for span in self.spans()[-1:]] == [True])
-
-    def put(self, key, value="value"):
-        revision = int(self.source.put(key, value)["header"]["revision"])
-        self.wait_for(revision)
-        return revision
-
-    def restore(self, *flags):
-        """Returns a running member with the restored data, and the result of the command."""
-        member = Member(self.work, "r" + secrets.token_hex(4))
-        snapshot(
-            "restore",
-            self.url,
-            self.key_flag,
-            f"--data-dir={member.data}",
-            f"--name={member.name}",
-            f"--initial-cluster={member.name}={member.peer_url}",
-            f"--initial-advertise-peer-urls={member.peer_url}",
-            f"--result-file={self.work}/result",
-            *flags,
-            env=self.env,
-        )
-        return member.start(), json.loads((self.work / "result").read_text())
-
-    def refuses(self, reason, *flags):
-        message = fails(self.work, reason, "restore", self.url, self.key_flag, f"--data-dir={self.work}/refused", *flags, env=self.env)
-        assert not list(self.work.glob("refused*"))
-        return message
-
-    def assert_current(self):
-        with self.restore()[0] as member:
-            assert member.call("maintenance/hashkv")["hash"] == self.source.call("maintenance/hashkv")["hash"]
 
 
 @pytest.fixture

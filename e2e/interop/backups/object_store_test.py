@@ -13,6 +13,7 @@ import urllib.parse
 from pathlib import Path
 
 import pytest
+from archives import Archive
 from backup_support import Bucket, save, snapshot
 from ctl_support import http_server
 from harness import run
@@ -147,7 +148,7 @@ def test_a_profile_assumes_a_role(work, bucket):
 def test_a_web_identity_token_is_read_again_for_each_renewal(work, bucket, source):
     with with_sessions(bucket) as store:
         token = write(f"{work}/token", "first+\n")
-        errors = [(400, "ExpiredTokenException"), (400, "IDPCommunicationError")]
+        errors = [(400, "ExpiredTokenException"), (400, "IDPCommunicationError"), (400, "InvalidIdentityToken")]
         with issuer(bucket, lifetime=1, errors=errors, on_call=lambda: write(token, secrets.token_hex())) as (sts, calls):
             env = without_keys(store, work, AWS_ENDPOINT_URL_STS=sts, AWS_WEB_IDENTITY_TOKEN_FILE=token)
             assert_error(listing(env, code=None), "AWS_ROLE_ARN")
@@ -157,6 +158,25 @@ def test_a_web_identity_token_is_read_again_for_each_renewal(work, bucket, sourc
             save(source, STORE, env=env)
         assert calls[0]["WebIdentityToken"] == "first+" and calls[0]["Authorization"] is None
         assert len({call["WebIdentityToken"] for call in calls}) == len(calls) > 4
+
+
+def test_an_archiver_reads_rejected_credentials_again(work, bucket, source):
+    valid = []
+
+    def rotate(token):
+        lines = "aws_access_key_id = {AccessKeyId}\naws_secret_access_key = {SecretAccessKey}\n".format(**keys(bucket))
+        write(f"{work}/.aws/credentials", f"[default]\n{lines}aws_session_token = {token}\n")
+        valid[:] = [token]
+
+    def check(request):
+        return None if request.headers["x-amz-security-token"] in valid else (403, "InvalidAccessKeyId")
+
+    rotate("first")
+    archive = Archive(work, source, STORE, bucket.env)
+    with with_sessions(bucket, check) as store, archive.start(env=without_keys(store, work)):
+        archive.put("before")
+        rotate("second")
+        archive.put("after")
 
 
 def test_container_credentials_expire_during_an_upload(work, bucket, source):

@@ -1,0 +1,158 @@
+"""Tests which history a restore, a rollback, a follower and retention choose when a store has several."""
+
+import json
+import shutil
+
+import pytest
+from archives import Archive
+from backup_support import save, snapshot
+from harness import Member, Process, fairleadctl, programs, wait_for
+
+
+@pytest.fixture
+def archive(work):
+    return Archive(work, Member(work).start())
+
+
+def copied(member, key):
+    return member.ctl("get", key, "--consistency=s", "--print-value-only").stdout.strip()
+
+
+def make_standby(archive):
+    """Returns a standby that has the source's current data, and no longer follows it."""
+    standby = Member(archive.work, "standby").start()
+    archive.source.put("key", "first")
+    with Process(
+        archive.work / "replicate.log", programs.FAIRLEADCTL, "replicate", f"--from={archive.source.url}", f"--to={standby.url}"
+    ).spawn():
+        wait_for("the first copy", lambda: copied(standby, "key") == "first")
+    return standby
+
+
+def abandon_a_mistake(archive):
+    """Archives revisions 2 to 5, and replaces the source by a restore of revision 2."""
+    with archive.start():
+        for value in "first", "mistake", "mistake", "mistake":
+            archive.put("key", value)
+    archive.source.kill()
+    archive.source = archive.restore("--to-rev=2")[0]
+
+
+def test_a_later_snapshot_of_a_lagging_standby_does_not_beat_the_archive(archive):
+    standby = make_standby(archive)
+    with archive.start():
+        archive.put("key", "latest")
+    save(standby, archive.url, "--name=prod", archive.key_flag)
+    archive.assert_current()
+
+
+def test_a_rollback_does_not_use_an_abandoned_timeline(archive):
+    abandon_a_mistake(archive)
+    for value in "good", "bad":
+        archive.source.put("key", value)
+    rollback = "rollback", "--prefix=key", f"--from-archive={archive.url}", archive.key_flag, "--to-rev=3", "--yes"
+    assert "outside the history" in archive.source.ctl(*rollback, code=128).stderr
+    assert archive.source.get("key") == "bad"
+
+
+def test_a_timeline_without_a_base_backup_still_ends_its_parent(archive):
+    abandon_a_mistake(archive)
+    with archive.start():
+        archive.put("key", "second")
+    shutil.rmtree(max((archive.url / "prod/archive").iterdir()))
+    restore = snapshot("restore", archive.url, archive.key_flag, f"--data-dir={archive.work}/new")
+    assert "has no usable backup of its own" in restore.stderr and "revision 2," in restore.stderr
+
+
+def test_a_test_copy_neither_stops_a_follower_nor_becomes_the_default(archive, work):
+    production, follower = archive.source, Member(work, "follower").start()
+    with archive.start() as archiver:
+        archive.put("key", "first")
+        with archive.spawn("replicate", f"--from-archive={archive.url}", f"--to={follower.url}"):
+            wait_for("the first copy", lambda: copied(follower, "key") == "first")
+            archive.source = archive.restore()[0]
+            with archive.start():
+                archive.put("key", "test data")
+            production.put("key", "second")
+            wait_for("production's write", lambda: copied(follower, "key") == "second")
+        archiver.wait_for_log("also has a current history")
+    timelines = [span["timeline"] for span in archive.spans()]
+    message = archive.refuses("InvalidArgument")
+    assert all(timeline in message for timeline in timelines)
+    assert [archive.restore(f"--timeline={timeline}")[0].get("key") for timeline in timelines] == ["second", "test data"]
+
+
+def test_a_drill_is_not_the_default(archive):
+    production, standby = archive.source, make_standby(archive)
+    save(production, archive.url, "--name=prod")
+    standby.ctl("promote", "--drill")
+    standby.put("key", "test data")
+    save(standby, archive.url, "--name=prod")
+    assert archive.restore()[0].get("key") == "first"
+
+
+@pytest.mark.parametrize("compacted", [False, True])
+def test_writes_between_a_switchover_and_the_move_of_the_archiver(archive, compacted):
+    standby = make_standby(archive)
+    with archive.start():
+        fairleadctl("switchover", f"--from={archive.source.url}", f"--to={standby.url}", "--yes", "--command-timeout=60s")
+    for revision in range(3, 7):
+        standby.put("key", str(revision))
+    if compacted:
+        standby.ctl("compaction", 6)
+    archive.source = standby
+    with archive.start():
+        archive.put("after")
+    assert len(archive.spans("gap")) == compacted
+    if not compacted:
+        assert archive.restore("--to-rev=4")[0].get("key") == "4"
+    archive.assert_current()
+
+
+def test_retention_keeps_the_data_of_a_cluster_that_restarted_empty(archive):
+    member = archive.source
+    member.put("key", "value")
+    save(member, archive.url, "--name=prod")
+    member.kill()
+    shutil.rmtree(member.data)
+    member.start()
+    for _ in range(3):
+        save(member, archive.url, "--name=prod")
+
+    def remaining(*flags):
+        snapshot("prune", archive.url, "--name=prod", *flags)
+        return json.loads(snapshot("list", archive.url, "-w=json").stdout)["backups"]
+
+    backups = remaining("--keep-last=1")
+    assert sorted(backup["revision"] for backup in backups) == [1, 2]
+    empty = min(backups, key=lambda backup: backup["revision"])
+    assert [backup["revision"] for backup in remaining(f"--remove-timeline={empty['timeline']}")] == [2]
+    assert archive.restore()[0].get("key") == "value"
+
+
+def test_the_short_window_of_a_test_copy_does_not_expire_production(archive):
+    production = archive.source
+    with archive.start("--base-interval=1s") as archiver:
+        archiver.wait_until("three generations", lambda: archive.put("key") and len(archive.spans()) >= 3)
+    first = archive.spans()[0]
+    with archive.start():
+        archive.source = archive.restore()[0]
+        with archive.start("--base-interval=1s") as archiver:
+            production.put("key", "still in use")
+            archiver.wait_for_log("also has a current history")
+        with archive.start("--base-interval=1s", "--recovery-window=1s") as archiver:
+            archiver.wait_until("a removal", lambda: archive.put("test") and archiver.lines("removed"))
+    assert archive.spans()[0] == first
+
+
+@pytest.mark.parametrize("pattern", ["*.json", "*.zst"])
+def test_damage_to_the_only_real_backup_does_not_select_an_empty_store(archive, pattern):
+    member = archive.source
+    member.put("key", "value")
+    save(member, archive.url, "--name=prod")
+    (file,) = (archive.url / "prod").glob(pattern)
+    file.write_bytes(file.read_bytes()[:20])
+    member.kill()
+    shutil.rmtree(member.data)
+    save(member.start(), archive.url, "--name=prod")
+    archive.refuses("InvalidArgument", "--skip-damaged")
