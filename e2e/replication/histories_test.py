@@ -79,6 +79,7 @@ class World:
         result = self.work / "result.json"
         result.unlink(missing_ok=True)
         done = run(*CTL, "snapshot", *args, f"--result-file={result}", **options)
+        assert result.exists(), f"the command wrote no result: {done}"
         return done, json.loads(result.read_text())
 
     def ranges(self):
