@@ -115,7 +115,7 @@ Result<PruneResult> plan_pruning(Store& store, std::vector<Backup> all, const Ke
 
 }  // namespace
 
-Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir) {
+Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir, bool has_archive) {
   ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(dir));
   std::map<std::string, Object> by_name;
   for (const Object& o : objects) by_name[o.name] = o;
@@ -136,7 +136,7 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir) {
     if (unreadable.back().reason == Reason::kUnreachable && ++unreachable == kUnreachableManifestsMax)
       return backup.status();
   }
-  if (out.empty() && !unreadable.empty()) return failure(unreadable[0].reason, unreadable[0].problem);
+  if (out.empty() && !unreadable.empty() && !has_archive) return failure(unreadable[0].reason, unreadable[0].problem);
   for (Backup& b : unreadable) {
     // A folder that was copied or renamed no longer has the name of its backups.
     const auto sibling =

@@ -27,8 +27,8 @@ struct Backup {
 };
 
 // Lists the backups under `dir`, oldest first. An unreadable manifest is reported in Backup::problem; the call fails
-// if no manifest is readable.
-Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir);
+// if no manifest is readable, unless an archive can be used instead.
+Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir, bool has_archive = false);
 // Returns the backup whose object or manifest has this name, if there is one.
 Result<std::optional<Backup>> find_backup(Store& store, const std::string& name);
 

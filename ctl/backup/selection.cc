@@ -42,8 +42,8 @@ Result<std::vector<Candidate>> full_snapshots(const Location& location) {
   return out;
 }
 
-Result<std::vector<Candidate>> in_folder(const Location& location, const std::string& name) {
-  ASSIGN_OR_RETURN(const std::vector<Backup> all, list_backups(*location.store, location.dir()));
+Result<std::vector<Candidate>> in_folder(const Location& location, const std::string& name, bool has_archive) {
+  ASSIGN_OR_RETURN(const std::vector<Backup> all, list_backups(*location.store, location.dir(), has_archive));
   if (all.empty() && matches_any_name(name)) return full_snapshots(location);
   std::vector<Candidate> out;
   for (const Backup& b : all)
@@ -90,11 +90,12 @@ std::optional<int64_t> full_snapshot_time(const std::string& object) {
   return number;
 }
 
-Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name) {
+Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name, bool has_archive) {
   ASSIGN_OR_RETURN(std::vector<Candidate> all, one_object(location, name));
   if (!all.empty()) return all;
-  ASSIGN_OR_RETURN(all, in_folder(location, name));
-  RETURN_IF_ERROR(check_names(location, name, all));
+  ASSIGN_OR_RETURN(all, in_folder(location, name, has_archive));
+  if (!has_archive || !std::ranges::all_of(all, &Candidate::known_damaged))
+    RETURN_IF_ERROR(check_names(location, name, all));
   std::reverse(all.begin(), all.end());
   return all;
 }

@@ -21,7 +21,8 @@ struct Candidate {
 
 // Returns the candidates, newest first; at least one is not known to be damaged. `name` is the --name that they were
 // saved with, or kAnyName. It may be empty if all backups have the same name. Fails with kNotFound or kInvalidArgument.
-Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name);
+// Beside an archive, it also returns a list that has no usable backup.
+Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name, bool has_archive = false);
 // Returns the newest candidate that is not known to be damaged, without reading its data.
 Result<Candidate> choose_backup(const Location& location, const std::string& name);
 

@@ -346,6 +346,8 @@ void check_source_is_lost(const ClientOptions& source, Process& process, const C
   if (alive.kind == replicator::Answer::kUnknown)
     fail(kExitError, "cannot tell whether the source is lost, so nothing was changed: " + alive.detail +
                          ". If you are sure that it accepts no writes, omit --from");
+  if (!alive.detail.empty())
+    fprintf(stderr, "Warning: %s, and accepts writes. Stop it, or make it a standby\n", alive.detail.c_str());
 }
 
 // A standby that has lost its data and restarted is a primary too, but promoting it again is no success.
@@ -406,6 +408,8 @@ void promote(Context& c) {
     return output.line(
         "Its source is still the primary, and has no standby now. After the drill, start this cluster with empty data "
         "directories, and run 'replicate' again.");
+  if (status.role() == ClusterStatus::DEMOTED)
+    return output.line("If the cluster that had replaced this one is a primary, stop it. It cannot be demoted.");
   const std::string old_primary = c.given("from") ? shell_quote(addresses_of(source)) : "OLD_PRIMARY";
   output.line("If the former primary can return, keep this running until it has demoted that cluster: " +
               fence_command(old_primary, cluster.options()));

@@ -52,6 +52,8 @@ replicator::ClusterStatus status_or_warning(Client& client, const std::shared_pt
   if (!status.is_ok() || (status->ancestry().empty() && is_proxy(client, channel)))
     fprintf(stderr, "Warning: this backup does not record its timeline, so a restore chooses it by its time: %s\n",
             status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(status.status()).c_str());
+  else if (status->role() == replicator::ClusterStatus::DEMOTED)
+    fputs("Warning: this cluster is demoted, so its backups lack all later writes. Back up the new primary\n", stderr);
   return status.is_ok() ? *std::move(status) : replicator::ClusterStatus();
 }
 

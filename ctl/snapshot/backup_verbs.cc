@@ -89,11 +89,13 @@ void list_backups(Context& c) {
   const Printer printer(c);
   const Location location = existing_location(c, "list");
   Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.dir());
-  if (!all.is_ok()) fail_backup(all.status());
-  if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
+  if (backup::reason_of(all.status()) == Reason::kUnreachable) fail_backup(all.status());
   archive::Catalog catalog(*location.store);
   Result<archive::Listing> listing = archive::read_archives(catalog, location, "*");
   if (!listing.is_ok()) fail_backup(listing.status());
+  if (!all.is_ok() && !listing->generations.empty()) all = backup::list_backups(*location.store, location.dir(), true);
+  if (!all.is_ok()) fail_backup(all.status());
+  if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
   if (!c.text("name").empty())
     std::ignore = archive::select_archive(*listing, c.text("name"));  // Several are no error.
   for (const std::string& name : listing->unreadable)

@@ -151,7 +151,7 @@ def test_empty_and_ineffective_flags_of_other_commands(client):
 def test_a_retention_may_be_in_days(client):
     backups = [client.save(), client.save()]
     client.run("snapshot prune store --name prod --keep-within 7d")
-    assert sorted(client.listed()) == backups
+    assert client.listed() == backups
 
 
 def test_an_unreadable_certificate_is_not_reported_as_missing(client):

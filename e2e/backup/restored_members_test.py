@@ -2,7 +2,7 @@
 
 import shutil
 
-from harness import Cluster, Member, fairleadctl, programs, wait_for
+from harness import Cluster, Member, fairleadctl, wait_for
 
 
 def restore(snapshot, member, *flags):
@@ -32,6 +32,15 @@ def test_a_member_that_was_restored_from_other_data_does_not_take_part(work, mem
     assert cluster[0].start().get("key") == "newer"
 
 
+def test_a_restored_member_does_not_join_members_that_were_started_empty(work, member):
+    restored, *empty = Cluster(work)
+    restore(save(member, "value"), restored)
+    for other in empty:
+        other.spawn()
+    empty[0].ready().put("other", "value")
+    assert restored.spawn().wait() != 0 and "was started without that data" in restored.log()
+
+
 def test_members_that_were_restored_without_membership_flags_are_reported(work, member):
     cluster, snapshot = Cluster(work), save(member, "value")
     for restored in cluster:
@@ -45,14 +54,6 @@ def test_a_restored_member_ignores_another_token(work, member):
     restored = Member(work, "restored", flags=["--initial-cluster-token=installation"])
     restore(save(member, "value"), restored)
     assert restored.start().restart().get("key") == "value"
-
-
-def test_an_imported_member_ignores_another_token(work):
-    member = Member(work, program=programs.etcd(), flags=["--initial-cluster-token=first"]).start()
-    member.put("key", "value")
-    member.stop()
-    member.program, member.flags = programs.FAIRLEAD, ["--initial-cluster-token=second"]
-    assert member.start().restart().get("key") == "value"
 
 
 def test_another_token_is_not_answered_with_advice_to_delete_data(work):

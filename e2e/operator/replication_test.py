@@ -44,6 +44,7 @@ def test_standby_switches_between_two_namespaces_and_back(work):
         run_task(west, BACKUP, "Saved", store=s3.store(second))
         old = west.body()["status"]["replication"]["timeline"]
         run_task(west, "FairleadOperation", "MemberReplaced", replaceMember={"name": next(iter(west.pods()))})
+        west.wait_until("the members to be spread over the nodes", lambda: is_true(west.body(), "FaultTolerant") and len(west.pods()) == 3)
         with deleting_operator(random.Random()):
             page.run(first, "switchover")
             assert (role(east), role(west)) == ("Standby", "Primary")

@@ -26,6 +26,7 @@ def test_a_drill_never_demotes_the_source(pair):
     replicator = pair.replicate()
     assert json.loads(target.ctl("promote", "--drill", "-w=json").stdout)["outcome"] == "promoted"
     assert replicator.wait() == 0
+    assert "primary (drill)" in target.ctl("status").stdout
     target[0].put("key", "test data")
     for flags in (), ("--fence-only",):
         assert "drill" in pair.error("replicate", *flags)
@@ -77,7 +78,7 @@ def test_a_source_whose_certificate_is_not_trusted_is_not_lost(work, pki):
     assert "is now the primary" in pair.target.ctl(*promote).stdout
 
 
-def test_a_restored_source_is_not_lost_but_an_empty_one_is(pair, work):
+def test_a_source_with_another_history_is_lost_only_if_it_is_empty(pair, work):
     member, promote = pair.source[0], ("promote", "--force", f"--from={pair.source.endpoints}")
     pair.replicate().stop()
     member.ctl("snapshot", "save", work / "source.db")
@@ -90,7 +91,21 @@ def test_a_restored_source_is_not_lost_but_an_empty_one_is(pair, work):
     member.kill()
     shutil.rmtree(member.data)
     member.start().put("key", "written to the empty cluster")
-    assert "is now the primary" in pair.target.ctl(*promote).stdout
+    assert "restarted empty" in pair.target.ctl(*promote, code=1).stderr
+    member.kill()
+    shutil.rmtree(member.data)
+    member.start()
+    assert "is an empty primary" in pair.target.ctl(*promote).stderr
+
+
+def test_a_second_standby_is_not_promoted_beside_the_new_primary(pair, work):
+    second = Pair(pair.source, Cluster(work, 1, name="second").start())
+    pair.replicate()
+    second.replicate().stop()
+    pair.run("switchover", "--yes")
+    assert "has handed over" in second.target.ctl("promote", "--force", f"--from={pair.source.endpoints}", code=1).stderr
+    assert "is demoted" in pair.source.ctl("snapshot", "save", f"--to={work}/store").stderr
+    assert "may have later writes" in fairleadctl("snapshot", "restore", work / "store", f"--data-dir={work}/restored").stderr
 
 
 def test_a_standby_that_has_lost_its_data_is_not_already_the_primary(pair):

@@ -203,10 +203,11 @@ void add_replication_metrics(telemetry::Page& page, const node::Node& node) {
     page.gauge(
         "fairlead_timeline_info", "Always 1. The labels have the timeline of the cluster's data and its origin.", 1,
         {{"timeline", hex(ancestry.back().id)}, {"origin", std::string(state::origin_name(ancestry.back().origin))}});
-  for (const auto& [name, seen_ms] : node.state().readers())
+  for (const auto& [name, seen_ms] : node.timelines().recent_readers()) {
     page.gauge("fairlead_replication_reader_last_seen_timestamp_seconds",
                "When a standby or an archiver last read from this primary. It is updated every 20 s.",
                static_cast<double>(seen_ms) / 1000, {{"reader", name}});
+  }
   page.gauge("fairlead_replication_seeding", "1 while this standby receives a full copy of its source.",
              r.standby.seeding ? 1 : 0);
   page.gauge("fairlead_replication_lag_revisions",

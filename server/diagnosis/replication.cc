@@ -7,7 +7,7 @@
 namespace fairlead::diagnosis {
 
 std::string ReplicationView::text() const {
-  std::string out = role + (seeding ? " (seeding)" : "") + ", timeline " + timeline;
+  std::string out = role + (seeding ? " (seeding)" : drill ? " (drill)" : "") + ", timeline " + timeline;
   if (role == "standby")
     out += ", lag " + format_count(lag_revisions, "revision") + " and " + milliseconds(lag_seconds);
   return out;
@@ -46,9 +46,13 @@ std::optional<ReplicationView> replication_of(const Survey& survey) {
   const Metrics& metrics = *newest->metrics;
   Metrics::Labels labels = metrics.all("fairlead_replication_info").front().labels;
   if (labels["timeline"] == "0") return std::nullopt;
-  return ReplicationView{labels["role"], labels["timeline"], metrics.value("fairlead_replication_seeding") > 0,
+  auto origins = metrics.all("fairlead_timeline_info");
+  return ReplicationView{labels["role"],
+                         labels["timeline"],
+                         metrics.value("fairlead_replication_seeding") > 0,
                          static_cast<int64_t>(metrics.value("fairlead_replication_lag_revisions")),
-                         metrics.value("fairlead_replication_lag_seconds")};
+                         metrics.value("fairlead_replication_lag_seconds"),
+                         !origins.empty() && origins.front().labels["origin"] == "drill"};
 }
 
 void check_replication(const Survey& survey, Findings& out) {
@@ -62,6 +66,10 @@ void check_replication(const Survey& survey, Findings& out) {
         "forced promotion needs empty data directories";
   else if (view->seeding)
     advice = "it serves no reads until 'replicate' has finished the copy";
+  else if (view->drill && view->role == "primary")
+    advice =
+        "its source has no standby: after the drill, start this cluster with empty data directories, and run "
+        "'replicate'";
   else if (view->lag_seconds > kLagWarnSeconds)
     advice = "check that 'replicate' is running and can reach both clusters";
   out.push_back({"replication", advice.empty() ? Level::kOk : Level::kWarn, "", view->text(), advice});

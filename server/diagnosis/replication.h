@@ -13,6 +13,7 @@ struct ReplicationView {
   bool seeding = false;
   int64_t lag_revisions = 0;
   double lag_seconds = 0;
+  bool drill = false;
   std::string text() const;
 };
 

@@ -114,6 +114,7 @@ class Node {
   Hasher& hasher() { return hasher_; }
   RoleChanges& roles() { return roles_; }
   Timelines& timelines() { return timelines_; }
+  const Timelines& timelines() const { return timelines_; }
   ChangeFeed& changes() { return changes_; }
   PeerCalls& peer_calls() { return peer_calls_; }
 

@@ -66,6 +66,12 @@ void PeerGate::on_message(raft::Message message) {
 }
 
 void PeerGate::step(raft::Message&& message) {
+  // Members that were started empty elect a leader whose first entry has the index and the term of the restored data.
+  if (std::holds_alternative<raft::Append>(message.body) && unrestored_peers_.contains(message.from) &&
+      !is_in_restored_cluster())
+    return replica_.fatal(failed_precondition(
+        "this member was restored from a backup, but the leader " + hex(message.from.value) +
+        " was started without that data. Stop all members, and restore the same backup on each of the others"));
   if (auto* forwarded = std::get_if<raft::Propose>(&message.body))
     stamp_v2_commands(*forwarded, v2_time(*replica_.world.loop));
   replica_.raft->step(std::move(message));
@@ -108,8 +114,11 @@ peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
     hello.starts = replica_.start_guard->advertised_starts();
     hello.history = histories_.history();
   }
-  hello.restored_hash = replica_.state().provenance().restored_hash;
-  hello.restored_revision = replica_.state().provenance().restored_revision;
+  const state::Provenance& provenance = replica_.state().provenance();
+  hello.restored_hash = provenance.restored_hash;
+  hello.restored_revision = provenance.restored_revision;
+  if (provenance.ancestry.empty() && replica_.config.feature_level >= state::kLevelAncestry)
+    hello.restored_revision = replica_.is_first_start() ? 1 : replica_.state().keyspace().revision();
   return hello;
 }
 
@@ -195,6 +204,11 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
                                    " has already been bootstrapped: it previously used another data directory, so it "
                                    "cannot rejoin without its Raft log; remove it and add it again as a new member"};
   if (peer::Verdict restore = validate_restore(remote); restore.refusal != Refusal::kNone) return restore;
+  unrestored_peers_.erase(remote.from);
+  if (const state::Provenance& own = replica_.state().provenance();
+      own.restored_hash != 0 && remote.restored_hash == 0 && remote.restored_revision != 0 &&
+      remote.restored_revision < own.restored_revision)
+    unrestored_peers_.insert(remote.from);
   // The connected process keeps its place for as long as it responds.
   if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun)) {
     const std::string other = "another process of member " + hex(remote.from.value);

@@ -90,8 +90,9 @@ Status check_bootstrap_flags(const Config& config, const state::State& state, co
   const bool restored = state.provenance().restored_hash != 0 || state.provenance().imported;
   if (config.initial_cluster_new && state.removed().empty() && members.size() == 1 && config.initial_cluster.size() > 1)
     logger.warn(
-        "the data directory has a cluster of one member, so the other members in --initial-cluster are ignored; if it "
-        "was restored, restore it again with --name, --initial-cluster and --initial-advertise-peer-urls",
+        "the data directory has a cluster of one member, so the other members in --initial-cluster are ignored; if "
+        "they were restored together with it, restore each again with --name, --initial-cluster and "
+        "--initial-advertise-peer-urls",
         {{"data-dir", config.data_dir}, {"initial-cluster-size", config.initial_cluster.size()}});
   // IDs are derived from the token only at bootstrap, so it cannot be checked after a join or a membership change.
   bool as_bootstrapped = config.initial_cluster_new && state.removed().empty();

@@ -20,7 +20,8 @@ void Timelines::start_if_missing() {
   const state::Branch branch = new_branch(created ? state::Origin::kCreated : state::Origin::kUnknown);
   if (provenance.ancestry.empty()) provenance.ancestry = {branch};
   provenance.ancestry.back().id = branch.id;
-  provenance.ancestry.back().began_ms = branch.began_ms;
+  // A new cluster may have served, and been backed up, for a long time before its last member raised the feature level.
+  provenance.ancestry.back().began_ms = created ? started_ms_ : branch.began_ms;
   proposed_ = true;
   proposals_.propose_entry(state::kEntryTimeline, state::encode_provenance(provenance), OnFollower::kFail,
                            [this](const Status&, const mvcc::ApplyResult*) { proposed_ = false; });
@@ -43,6 +44,13 @@ void Timelines::note_reader(const std::string& name) {
   next_reader_at_ = replica_.now() + io::kSecond;
   proposals_.propose_entry(state::kEntryReaders, state::encode_readers({{name, now_ms}}), OnFollower::kForward,
                            [](const Status&, const mvcc::ApplyResult*) {});
+}
+
+state::Readers Timelines::recent_readers() const {
+  state::Readers readers = replica_.state().readers();
+  const int64_t oldest_ms = replica_.world.loop->wall_ms() - state::kReaderRetentionMs;
+  std::erase_if(readers, [&](const auto& reader) { return reader.second < oldest_ms; });
+  return readers;
 }
 
 }  // namespace fairlead::node

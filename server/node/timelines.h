@@ -21,6 +21,7 @@ class Timelines {
   void branch_after_quorum_recovery();
   // Records in the replicated state, at most every 20 seconds, that this standby or archiver is running.
   void note_reader(const std::string& name);
+  state::Readers recent_readers() const;  // The record itself is pruned only when another reader is seen.
 
  private:
   state::Branch new_branch(state::Origin origin) const;
@@ -28,6 +29,7 @@ class Timelines {
   Replica& replica_;
   Proposals& proposals_;
   const VersionMonitor& versions_;
+  const int64_t started_ms_ = replica_.world.loop->wall_ms();
   bool proposed_ = false;
   bool recovered_ = false;
   io::Nanos next_reader_at_ = 0;

@@ -58,7 +58,7 @@ std::string encode(const Hello& h) {
   for (size_t i = h.removed.size() - count; i < h.removed.size(); ++i) put_fixed(out, h.removed[i].value);
   put_lengthed(out, encode(h.starts));
   put_lengthed(out, encode_history(h.history));
-  if (h.restored_hash != 0) put_varints(out, h.restored_hash, h.restored_revision);
+  if (h.restored_hash != 0 || h.restored_revision != 0) put_varints(out, h.restored_hash, h.restored_revision);
   return out;
 }
 

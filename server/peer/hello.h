@@ -60,7 +60,8 @@ struct Hello {
   // Not there in a hello of release 0aa57c2, which ignores them.
   Starts starts;
   state::History history;
-  // What the sender was restored from (state::Provenance). Both are 0 if it has no such record.
+  // What the sender was restored from (state::Provenance). Without such a record the hash is 0, and the revision is
+  // either 0 or the highest one that the sender's data can have started from.
   uint64_t restored_hash = 0;
   int64_t restored_revision = 0;
 };

@@ -52,6 +52,18 @@ TEST_F(LogLimits, FullSegmentsAreKeptForReuseUntilTheLogIsIdle) {
   EXPECT_TRUE(disk.files("log/spare-").empty());
 }
 
+// Only a header with a later start frees old segments, so entries must leave room for it.
+TEST_F(LogLimits, ReleasedSegmentsAreReusedOnAFullDisk) {
+  restart();
+  append(1, 60);
+  disk.full = true;
+  uint64_t last = 60;
+  for (; found.log->durable_index() == Index{last}; ++last) append(last + 1, last + 1);
+  found.log->release(found.log->durable_index());
+  process.advance(5 * io::kSecond);
+  EXPECT_EQ(found.log->durable_index(), Index{last});
+}
+
 TEST_F(LogLimits, OneReadCoversALimitedNumberOfBatches) {
   restart();
   append(1, 300);

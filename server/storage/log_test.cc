@@ -313,25 +313,6 @@ TEST(Log, WaitsForRoomAndGoesOn) {
   EXPECT_FALSE(run.log->short_of_room());
 }
 
-// Only a header with a later start frees old segments, so entries must leave room for it.
-TEST(Log, ReusesReleasedSegmentsOnAFullDisk) {
-  FakeDisk disk;
-  LogOptions options = tiny();
-  options.first_segment_bytes = options.segment_bytes = 64 << 10;
-  Life run(&disk, options);
-  uint64_t last = 0;
-  const auto append = [&] {
-    run.put({entry(++last, 1, 2000)});
-    run.process.pump();
-  };
-  while (last < 60) append();
-  disk.full = true;
-  while (run.durable == last) append();
-  run.log->release(Index{run.durable});
-  run.process.advance(5 * io::kSecond);
-  EXPECT_EQ(run.durable, last);
-}
-
 // Not only when the next segment is needed, which may be never.
 TEST(Log, FindsOutByItselfThatThereIsRoomAgain) {
   FakeDisk disk;

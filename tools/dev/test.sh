@@ -244,7 +244,7 @@ test_external() {
   interop_jobs
   console_jobs pages_test
   memory_jobs --short
-  pytest_job migration e2e/replication/{etcd,apiserver}_test.py
+  pytest_job migration e2e/replication/{etcd,apiserver,primaries}_test.py
   histories_jobs
   commands_jobs --short
   examples_jobs

@@ -62,8 +62,11 @@ Contents make_contents(const backup::Store& store, Listing archive, std::vector<
 
 Result<Listing> read_archives(Catalog& catalog, const backup::Location& location, const std::string& name) {
   // Reading a single backup needs no permission to list the bucket.
-  if (!location.name.empty())
-    if (const auto object = location.store->find(location.name); object.is_ok() && *object) return Listing();
+  if (!location.name.empty()) {
+    const auto object = location.store->find(location.name);
+    if (backup::reason_of(object.status()) == Reason::kUnreachable) return object.status();
+    if (object.is_ok() && *object) return Listing();
+  }
   ASSIGN_OR_RETURN(Listing listing, catalog.list(location.dir()));
   RETURN_IF_ERROR(select_archive(listing, name));
   return listing;
@@ -71,9 +74,9 @@ Result<Listing> read_archives(Catalog& catalog, const backup::Location& location
 
 Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name,
                                uint64_t timeline) {
-  Result<std::vector<backup::Candidate>> backups = backup::candidates(location, name);
-  if (backups.code() != Code::kNotFound) RETURN_IF_ERROR(backups.status());
   ASSIGN_OR_RETURN(Listing listing, read_archives(catalog, location, name));
+  Result<std::vector<backup::Candidate>> backups = backup::candidates(location, name, !listing.generations.empty());
+  if (backups.code() != Code::kNotFound) RETURN_IF_ERROR(backups.status());
   Contents contents =
       make_contents(*location.store, std::move(listing), backups.is_ok() ? *backups : std::vector<backup::Candidate>());
   for (const std::string& path : contents.archive.unreadable) {

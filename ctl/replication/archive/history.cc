@@ -56,6 +56,27 @@ bool is_usable(const Inventory& inventory, const Stage& stage) {
   return std::ranges::any_of(stage.generations, usable) || std::ranges::any_of(stage.snapshots, usable);
 }
 
+const Item* newest_of(const Inventory& inventory, const Stage& stage) {
+  const Item* newest = nullptr;
+  for (const std::vector<size_t>* indexes : {&stage.generations, &stage.snapshots})
+    for (const size_t i : *indexes)
+      if (const Item& item = inventory.items[i];
+          item.complete && (newest == nullptr || std::pair(item.last_ms, item.last_revision) >
+                                                     std::pair(newest->last_ms, newest->last_revision)))
+        newest = &item;
+  return newest;
+}
+
+// Returns the complete item with the highest revision. Of several, it returns the last.
+std::optional<size_t> most_advanced(const Inventory& inventory, const ItemFilter& filter) {
+  std::optional<size_t> best;
+  for (size_t i = 0; i < inventory.items.size(); ++i)
+    if (const Item& item = inventory.items[i];
+        item.complete && filter(item) && (!best || item.last_revision >= inventory.items[*best].last_revision))
+      best = i;
+  return best;
+}
+
 void add_warning(Stage& stage, const std::string& text) {
   if (!text.empty()) stage.warning += (stage.warning.empty() ? "" : "; ") + text;
 }
@@ -66,7 +87,8 @@ std::vector<Stage> stages_of_line(const Inventory& inventory, const Ancestry& li
   int64_t limit = INT64_MAX;
   for (auto branch = line.rbegin(); branch != line.rend(); ++branch) {
     Stage& stage = stages.emplace_back(stage_of(inventory, branch->id, [&](const Item& item) {
-      return item.timeline == branch->id && item.first_revision <= limit;
+      return item.timeline == branch->id && item.first_revision <= limit &&
+             (limit != INT64_MAX || !inventory.was_reverted(item));
     }));
     stage.revision_max = limit;
     if (branch != line.rbegin())
@@ -87,6 +109,9 @@ std::string left_behind(const Inventory& inventory, const Ancestry& line) {
     if (inventory.is_recorded(id) && inventory.last_revision(id) != 0 &&
         std::ranges::count(line, id, &state::Branch::id) == 0)
       others.push_back(inventory.describe(id));
+  for (const Item& item : inventory.items)
+    if (item.timeline == line.back().id && inventory.was_reverted(item))
+      others.push_back(item.url + ", which is from before the cluster was reverted to an older copy of its data");
   if (others.empty()) return "";
   return "using timeline " + hex(line.back().id) + ", and leaving behind the writes of " + join(others, " and of ");
 }
@@ -127,7 +152,14 @@ Result<std::vector<Stage>> latest_of_line(const Inventory& inventory, const Ance
                      "this cluster was created empty, and an earlier one has a backup with keys: " + earlier->url,
                      {line.back().id});
   }
+  // A job may have continued to back up the etcd that this cluster has replaced.
   stages.insert(stages.begin(), unrecorded(true));
+  if (const Item* newer = newest_of(inventory, stages.front());
+      newer != nullptr && newer->first_revision != 0 && newer->last_revision < inventory.last_revision(line.back().id))
+    return refusal(
+        inventory,
+        "the newest backup has a lower revision than an earlier one, and may be of another cluster: " + newer->url,
+        {line.back().id});
   stages.push_back(unrecorded(false));
   return stages;
 }
@@ -144,6 +176,18 @@ Result<std::vector<Stage>> latest(const Inventory& inventory, const Request& req
                    inventory.timelines());
   Stage stage = stage_of(inventory, 0, [](const Item&) { return true; });
   if (stage.generations.size() + stage.snapshots.size() > 1) stage.warning = kUnknownAncestry;
+  const Item* newest = newest_of(inventory, stage);
+  const std::optional<size_t> best = most_advanced(inventory, [](const Item&) { return true; });
+  if (newest != nullptr && best && newest->last_revision != 0 &&
+      newest->last_revision < inventory.items[*best].last_revision) {
+    const std::string earlier = "an earlier backup has revision " +
+                                std::to_string(inventory.items[*best].last_revision) + ": " +
+                                inventory.items[*best].url;
+    if (newest->last_revision == 1)
+      return invalid_argument("the newest backup is empty: " + newest->url + ", but " + earlier +
+                              ". Pass the URL of the backup that you want");
+    add_warning(stage, earlier);
+  }
   return std::vector{stage};
 }
 
@@ -156,7 +200,8 @@ uint64_t writer_of(const Ancestry& line, int64_t revision) {
 
 // Returns whether `other` may have had other data than `chosen` at the requested point.
 bool is_rival(const Inventory& inventory, const Request& request, uint64_t chosen, uint64_t other) {
-  if (other == chosen || !inventory.is_recorded(other) || inventory.is_drill(other) || PLANTED(kPointIgnoresRivals))
+  if (other == chosen || !inventory.is_recorded(other) || inventory.is_drill(other) || inventory.is_empty(other) ||
+      PLANTED(kPointIgnoresRivals))
     return false;
   if (request.revision) {
     const uint64_t writer = writer_of(inventory.ancestry(other), *request.revision);
@@ -173,7 +218,8 @@ bool is_rival(const Inventory& inventory, const Request& request, uint64_t chose
 Result<std::vector<Stage>> point_of_any_line(const Inventory& inventory, const Request& request) {
   uint64_t chosen = 0, drill = 0;
   for (const Item& item : inventory.items)
-    if (has_point(item, request) && inventory.is_recorded(item.timeline))
+    if (has_point(item, request) && inventory.is_recorded(item.timeline) &&
+        (chosen == 0 || !inventory.is_empty(item.timeline)))
       (inventory.is_drill(item.timeline) ? drill : chosen) = item.timeline;
   std::vector<uint64_t> choices = inventory.timelines();
   std::erase_if(choices, [&](uint64_t id) { return id != chosen && !is_rival(inventory, request, chosen, id); });
@@ -279,7 +325,10 @@ std::vector<RetainedLine> lines_to_retain(const Inventory& inventory, bool snaps
     RetainedLine& line = add_line([&](const Item& item) {
       if (!inventory.is_recorded(item.timeline))
         return ancestry.front().origin != Origin::kCreated || item.last_ms >= ancestry.front().began_ms;
-      return item.timeline == head || (ended.contains(item.timeline) && inventory.are_related(item.timeline, head));
+      // A job that still backs up the demoted cluster must not crowd out the backups of the primary.
+      const bool is_frozen = !item.primary && item.last_ms > inventory.began_ms(head);
+      return item.timeline == head ||
+             (ended.contains(item.timeline) && inventory.are_related(item.timeline, head) && !is_frozen);
     });
     for (Stage& stage : stages_of_line(inventory, ancestry)) {
       std::ranges::reverse(stage.generations);
@@ -297,6 +346,24 @@ std::vector<RetainedLine> lines_to_retain(const Inventory& inventory, bool snaps
     add_line([&](const Item& item) {
       return group_of(item) == group && !assigned.contains(&item - inventory.items.data());
     });
+  // Writes that no later timeline has are never expired: a parent that seems to have ended may be production, and its child
+  // a test copy. A backup without ancestry may be the last one from before its cluster restarted empty.
+  std::set<uint64_t> groups;
+  for (const Item& item : inventory.items) groups.insert(group_of(item));
+  for (const uint64_t group : groups) {
+    const std::optional<size_t> last =
+        most_advanced(inventory, [&](const Item& item) { return group_of(item) == group; });
+    if (!last || inventory.items[*last].snapshot != snapshots) continue;
+    const int64_t revision = inventory.items[*last].last_revision;
+    const auto has_its_writes = [&](uint64_t head) {
+      const std::vector<Stage> stages = stages_of_line(inventory, inventory.ancestry(head));
+      if (group == 0) return inventory.last_revision(head) >= revision;
+      return std::ranges::any_of(stages,
+                                 [&](const Stage& s) { return s.timeline == group && s.revision_max >= revision; });
+    };
+    const std::vector<uint64_t> current = inventory.current_timelines(now_ms);
+    if (revision > 1 && std::ranges::none_of(current, has_its_writes)) lines.push_back({{}, last});
+  }
   return lines;
 }
 

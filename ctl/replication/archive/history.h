@@ -48,6 +48,9 @@ class Inventory {
 
   bool are_related(uint64_t a, uint64_t b) const;  // Timelines of unknown origin count as related.
   bool is_drill(uint64_t timeline) const;
+  bool is_empty(uint64_t timeline) const;  // It was created empty, and no backup shows a write.
+  // Returns whether the cluster was later archived at a lower revision, because its disk was reverted to an old copy.
+  bool was_reverted(const Item& item) const;
   bool is_ancestor(uint64_t ancestor, uint64_t of) const;
   int64_t began_ms(uint64_t timeline) const;
   int64_t last_primary_ms(uint64_t timeline) const;

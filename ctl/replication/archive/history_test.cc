@@ -63,6 +63,60 @@ TEST_F(History, OnOneTimelineTheHigherRevisionIsLater) {
   EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).at(0).latest, 0u);
 }
 
+TEST_F(History, AnEtcdThatRestartedEmptyDoesNotReplaceTheData) {
+  snapshot(0, 9, 20);
+  snapshot(0, 1, 30);
+  EXPECT_EQ(choice(), "refused");
+  snapshot(0, 3, 40);
+  EXPECT_EQ(choice(), "item2");
+  EXPECT_NE(warning_.find("revision 9: item0"), std::string::npos);
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).back().latest, 0u);
+}
+
+TEST_F(History, ALateBackupOfTheReplacedEtcdIsNotTheDefault) {
+  branch(2, 1, Origin::kSwitchover, 4, 10);
+  snapshot(2, 9, 20);
+  snapshot(0, 4, 30);
+  EXPECT_EQ(choice(), "refused");
+  snapshot(0, 12, 40);  // The cluster has returned to etcd.
+  EXPECT_EQ(choice(), "item2");
+}
+
+TEST_F(History, RetentionKeepsWritesThatNoLaterTimelineHas) {
+  create(1, 10);
+  snapshot(1, 5, 20);
+  branch(2, 1, Origin::kRestore, 5, 40);
+  snapshot(2, 6, 50);
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).size(), 1u);
+  snapshot(1, 9, 30);
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).back().latest, 2u);
+}
+
+TEST_F(History, BackupsOfADemotedClusterAreRetainedSeparately) {
+  create(1, 10);
+  branch(2, 1, Origin::kSwitchover, 5, 20);
+  snapshot(2, 9, 30);
+  snapshot(1, 5, 40).primary = false;
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).front().items, std::vector<size_t>{0});
+}
+
+TEST_F(History, AnArchivedStandbyThatWasStillEmptyIsNoRival) {
+  create(1, 10);
+  generation(1, 2, 9, 20, 90);
+  create(2, 30);
+  generation(2, 1, 1, 30, 50);
+  EXPECT_EQ(choice(), "item0");
+  EXPECT_EQ(choice({.time_ms = 40'000}), "item0");
+}
+
+TEST_F(History, AnArchiveShowsThatADiskWasReverted) {
+  create(1, 10);
+  snapshot(1, 24, 20);
+  generation(1, 2, 7, 30, 40);
+  EXPECT_EQ(choice(), "item1");
+  EXPECT_NE(warning_.find("item0, which is from before"), std::string::npos);
+}
+
 TEST_F(History, AClusterThatRestartedEmptyDoesNotReplaceTheData) {
   create(1, 10);
   generation(1, 2, 9, 20, 30);
@@ -158,7 +212,7 @@ TEST_F(History, BackupsOfAnOlderReleaseAreNotHiddenByAnEmptyCluster) {
   create(1, 40);
   snapshot(1, 2, 50);
   EXPECT_EQ(choice(), "refused");
-  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).size(), 2u);
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).back().latest, 0u);
 }
 
 }  // namespace

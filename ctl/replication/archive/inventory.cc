@@ -47,6 +47,20 @@ bool Inventory::is_drill(uint64_t timeline) const {
   return state::is_drill(ancestry(timeline)) && !PLANTED(kDrillIsDefault);
 }
 
+bool Inventory::is_empty(uint64_t timeline) const {
+  return ancestry(timeline).back().origin == Origin::kCreated && last_revision(timeline) <= 1 &&
+         std::ranges::none_of(items, [&](const Item& item) { return item.timeline == timeline && item.broken; });
+}
+
+// Only an archiver is sure to see the current revision. A snapshot may come from a member that lags.
+bool Inventory::was_reverted(const Item& item) const {
+  return std::ranges::any_of(items, [&](const Item& later) {
+    return later.timeline == item.timeline && !later.snapshot && later.complete && !later.broken &&
+           later.last_revision < item.last_revision && later.first_ms > item.last_ms &&
+           later.stored_at > item.stored_at;
+  });
+}
+
 bool Inventory::is_ancestor(uint64_t ancestor, uint64_t of) const {
   return ancestor != of && std::ranges::count(ancestry(of), ancestor, &state::Branch::id) > 0;
 }
@@ -96,10 +110,12 @@ bool Inventory::is_ended_by(uint64_t timeline, uint64_t other, int64_t now_ms) c
   if (is_child && (line.back().origin == Origin::kSwitchover || PLANTED(kBranchEndsParent))) return true;
   if (other == timeline || is_drill(other) || is_ancestor(other, timeline) || !(later.recorded || is_child))
     return false;
-  // A cluster that restarted empty and was never written to does not stand in the way of the restore that follows.
-  const bool never_written = ancestry(timeline).back().origin == Origin::kCreated && last_revision(timeline) <= 1 &&
-                             line.back().origin == Origin::kRestore;
-  if (!are_related(timeline, other) && !never_written) return false;
+  // A cluster that was never written to does not stand in the way of a later restore, or of a cluster that was backed up
+  // after it. This is also what an archiver sees on a standby that is not seeded yet.
+  if (is_empty(timeline) && last_revision(other) > 1 && last_primary_ms(other) > last_primary_ms(timeline) &&
+      last_primary_ms(other) <= now_ms + kClockToleranceMs)
+    return true;
+  if (!are_related(timeline, other) && !(is_empty(timeline) && line.back().origin == Origin::kRestore)) return false;
   const int64_t began = began_ms(other);
   if (last_primary_ms(timeline) >= began || began > now_ms + kClockToleranceMs) return false;
 

@@ -48,6 +48,8 @@ class RecoveryRun {
 
   std::optional<Status> try_snapshot(const Stage& stage, size_t index) {
     if (item(index).complete) warn(stage);
+    if (item(index).complete && !item(index).primary)
+      restorer_.log("Warning: this backup is of a standby or a demoted cluster, so the primary may have later writes");
     for (const size_t other : stage.snapshots)
       if (stage.timeline != 0 && item(index).complete && item(other).last_ms > item(index).last_ms &&
           item(other).last_revision < item(index).last_revision)

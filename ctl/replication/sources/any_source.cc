@@ -13,17 +13,18 @@ using replicator::ClusterStatus;
 namespace {
 
 Answer is_live_source(const ClusterStatus& source, const ClusterStatus& standby, const std::string& endpoint) {
-  if (source.role() != ClusterStatus::PRIMARY) return Answer::no("");
   const uint64_t timeline = replicator::timeline_of(standby);
-  if (replicator::timeline_of(source) == timeline || replicator::successor_of(timeline, source) != nullptr)
+  const bool has_moved_on = replicator::successor_of(timeline, source) != nullptr;
+  if (source.role() != ClusterStatus::PRIMARY) {
+    if (!has_moved_on && (source.target() == 0 || source.target() == standby.instance())) return Answer::no("");
+    return Answer::unknown(endpoint + " has handed over to another cluster, which may be the primary");
+  }
+  if (source.revision() <= 1 && standby.revision() > 1) return Answer::no(endpoint + " is an empty primary");
+  if (has_moved_on || (replicator::timeline_of(source) == timeline && source.revision() >= standby.revision()))
     return Answer::yes(endpoint);
-  // A source that has restarted empty is lost. A restored one, or one behind a gRPC proxy, only looks different.
-  const state::Ancestry line = replicator::ancestry_of(source);
-  if (source.revision() <= 1 || (line.size() == 1 && line.front().origin == state::Origin::kCreated))
-    return Answer::no("");
   return Answer::unknown(endpoint +
-                         " accepts writes, but on another timeline than the standby's. It may be a proxy "
-                         "for the source, or the source may have been restored");
+                         " accepts writes, but does not show the standby's history. It may have been restored, have "
+                         "restarted empty, or be a proxy. Stop it before the promotion");
 }
 
 Answer member_accepts_writes(replicator::Environment& env, const ClientOptions& member, const ClusterStatus& standby) {
@@ -78,7 +79,9 @@ Answer accepts_writes(replicator::Environment& env, const ClientOptions& source,
   }
   Answer result = Answer::no("");
   for (std::future<Answer>& pending : answers)
-    if (const Answer answer = pending.get(); answer.is_yes() || result.kind == Answer::kNo) result = answer;
+    if (const Answer answer = pending.get();
+        answer.is_yes() || (result.kind == Answer::kNo && answer != Answer::no("")))
+      result = answer;
   return result;
 }
 

@@ -244,7 +244,7 @@ def test_only_damaged_backups_are_skipped(work, member):
     assert snapshot(*restore, *new_dir(work)).stderr.count("trying an older backup") == 3
     for url in save_many(member, work, 8):
         flip_bit(url)
-    assert job(work, *restore, *new_dir(work))["restored"]["skipped"] == 11
+    assert job(work, *restore, *new_dir(work))["restored"]["skipped"] == 10  # The backup without a manifest has no timeline.
     flip_bit(save_many(member, work, 1)[0])  # This is the tenth damaged backup that must be downloaded.
     fails(work, "Damaged", *restore, *new_dir(work))
 

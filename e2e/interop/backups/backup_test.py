@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from backup_support import Bucket, fails, save, snapshot
 from ctl_support import CTL, ctl, start_in
-from harness import Process, etcdctl, free_port, run
+from harness import Member, Process, etcdctl, free_port, programs, run
 
 ID = "20\\d{6}T\\d{6}Z-r\\d+"
 
@@ -363,3 +363,11 @@ def test_a_restore_does_not_remove_its_source(work, scheme, name):
     file.write_text("the only copy")
     done = snapshot("restore", f"{scheme}{file}", "--data-dir", f"{work}/data", "--skip-existing", code=None)
     assert file.exists() and done.returncode != 0 and "as a temporary path" in done.stderr, done
+
+
+def test_an_imported_member_ignores_another_token(work):
+    member = Member(work, program=programs.etcd(), flags=["--initial-cluster-token=first"]).start()
+    member.put("key", "value")
+    member.stop()
+    member.program, member.flags = programs.FAIRLEAD, ["--initial-cluster-token=second"]
+    assert member.start().restart().get("key") == "value"

@@ -145,8 +145,9 @@ def test_the_short_window_of_a_test_copy_does_not_expire_production(archive):
     assert archive.spans()[0] == first
 
 
+@pytest.mark.parametrize("archived", [False, True])
 @pytest.mark.parametrize("pattern", ["*.json", "*.zst"])
-def test_damage_to_the_only_real_backup_does_not_select_an_empty_store(archive, pattern):
+def test_damage_to_the_only_real_backup_does_not_select_an_empty_store(archive, pattern, archived):
     member = archive.source
     member.put("key", "value")
     save(member, archive.url, "--name=prod")
@@ -154,5 +155,18 @@ def test_damage_to_the_only_real_backup_does_not_select_an_empty_store(archive, 
     file.write_bytes(file.read_bytes()[:20])
     member.kill()
     shutil.rmtree(member.data)
-    save(member.start(), archive.url, "--name=prod")
+    member.start()
+    if archived:
+        archive.start().stop()
+    else:
+        save(member, archive.url, "--name=prod")
     archive.refuses("InvalidArgument", "--skip-damaged")
+
+
+def test_an_archive_is_restored_although_no_older_snapshot_is_readable(work, bucket):
+    archive = Archive(work, Member(work).start(), "s3://backups/x", bucket.env)
+    save(archive.source, archive.url, "--name=prod", env=bucket.env)
+    with bucket.proxy(lambda incoming: (403, "InvalidObjectState") if incoming.path.endswith(".zst.json") else None) as archive.env:
+        with archive.start():
+            archive.put("key")
+        archive.assert_current()
