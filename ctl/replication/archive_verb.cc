@@ -44,7 +44,7 @@ std::string archive_status(archive::Session& session, const archive::Archiver::R
                            {"gaps", r.gaps},
                            {"error", session.recent_error()}};
   if (r.last_ms != 0)
-    status.update({{"firstRecoverableTime", format_rfc3339({(r.first_ms + 999) / 1000})},
+    status.update({{"firstRecoverableTime", format_rfc3339({std::min(r.first_ms + 999, r.last_ms) / 1000})},
                    {"lastRecoverableTime", format_rfc3339({r.last_ms / 1000})}});
   if (r.other_histories != 0) status["otherHistories"] = r.other_histories;
   if (r.last_gap_ms != 0) status["lastGapTime"] = format_rfc3339({r.last_gap_ms / 1000});

@@ -3,6 +3,7 @@ rule_files: [../../charts/fairlead-operator/files/alerts.yaml]
 tests:
   - interval: 1m
     input_series:
+      - {series: fairlead_operator_leader, values: 1x120}
       - {series: 'fairlead_operator_backup_due_timestamp_seconds{schedule="bad"}', values: 600x120}
       - {series: 'fairlead_operator_backup_due_timestamp_seconds{schedule="good"}', values: 600+60x120}
       - {series: 'fairlead_operator_backup_last_failed{schedule="bad"}', values: 0x9 1x110}
@@ -21,6 +22,7 @@ tests:
         exp_samples: [{labels: '{schedule="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: fairlead_operator_leader, values: 1x120}
       - {series: 'fairlead_operator_cluster_condition{name="bad",type="Stalled",status="True"}', values: 1x10}
       - {series: 'fairlead_operator_cluster_condition{name="good",type="Stalled",status="Unknown"}', values: 1x10}
       - {series: 'fairlead_operator_cluster_condition{name="bad",type="SpaceAvailable",status="False"}', values: 1x10}
@@ -33,6 +35,7 @@ tests:
         exp_samples: [{labels: '{name="bad"}', value: 3}]
   - interval: 1m
     input_series:
+      - {series: fairlead_operator_leader, values: 1x120}
       - {series: 'fairlead_operator_cluster_condition{name="bad",type="Replicating",status="False"}', values: 1x120}
       - {series: 'fairlead_operator_cluster_condition{name="good",type="Replicating",status="True"}', values: 1x120}
       - {series: 'fairlead_operator_cluster_condition{name="bad",type="Archiving",status="False"}', values: 1x120}
@@ -43,3 +46,12 @@ tests:
       - expr: count by (name) (ALERTS{alertstate="firing"})
         eval_time: 120m
         exp_samples: [{labels: '{name="bad"}', value: 3}]
+  - interval: 1m
+    input_series:
+      - {series: 'fairlead_operator_leader{pod="a"}', values: 1x10 stale}
+      - {series: 'fairlead_operator_leader{pod="b"}', values: 0x30}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="FairleadOperatorAbsent"}', value: 1}]

@@ -48,7 +48,7 @@ def test_typos_are_reported():
         cluster = KubeCluster(here, 1, resources={"limits": {"memory": "512Mi"}})
         pods = uids(cluster.pods())
         cases: list[tuple[bool, str, Json]] = [
-            (False, "needs a unit", {"storage": {"size": "10"}}),
+            (True, "needs a unit", {"storage": {"size": "10"}}),
             (False, "thousandths", {"resources": {"limits": {"memory": "512m"}}}),
             (True, "unknown key", {"resources": {"limits": {"memroy": "1Gi"}}}),
             (True, "unknown key", {"scheduling": {"affinity": {"nodeAfinity": {}}}}),

@@ -8,6 +8,7 @@ import time
 import nodes
 from bucket import bucket
 from fairlead_cluster import KubeCluster
+from gitops_test import argo_health
 from harness import b64, call, wait_for
 from kube import condition, is_true
 from page import Page
@@ -62,8 +63,10 @@ def test_standby_switches_between_two_namespaces_and_back(work):
         write(west, "fourth")
         assert has_all_writes(west)
         west.reports("Replicating", "SourceNotDemoted")
+        assert argo_health(west.body()) == "Degraded"
         east.scale(3)
         east.wait_until("the demotion and its cause", lambda: "forced promotion" in east.condition("Replicating")["message"])
+        east.reports("Available", "Demoted")
         assert role(east) == "Demoted" and page.done == set(page.steps)
 
 

@@ -28,6 +28,11 @@ data:
     for _, name in ipairs({"LastBackupSucceeded", "RestoreVerified"}) do
       if is(name, "False") then return health("Degraded", name) end
     end
+    -- Both conditions are False for a while after a cluster is created.
+    local starting = {Seeding = true, NoBaseBackup = true, ArchiverUnavailable = true, SwitchoverPending = true}
+    for _, name in ipairs({"Replicating", "Archiving"}) do
+      if is(name, "False") then return health(starting[conditions[name].reason] and "Progressing" or "Degraded", name) end
+    end
     if is("Reconciling", "True") then return health("Progressing", "Reconciling") end
     return health(is(summary, "True") and "Healthy" or "Progressing", summary)
   resource.customizations.health.fairlead.io_FairleadBackupSchedule: *health

@@ -32,7 +32,7 @@ spec:
     - {name: Version, type: string, jsonPath: .status.fairleadVersion}
     - {name: DB size, type: string, jsonPath: .status.dbSize}
     - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
-    - {name: Role, type: string, jsonPath: .status.replication.role, priority: 1}
+    - {name: Role, type: string, jsonPath: .status.replication.role}
     - {name: Cluster ID, type: string, jsonPath: .status.clusterID, priority: 1}
     - {name: Next, type: string, jsonPath: .status.plan.next, priority: 1}
     schema:
@@ -595,9 +595,6 @@ spec:
                     type: string
                     maxLength: 32
                     pattern: '^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|Ei|k|M|G|T|P|E)?$'
-                    x-kubernetes-validations:
-                    - rule: "!quantity(self).isLessThan(quantity('1Mi'))"
-                      message: "spec.storage.size needs a unit, such as 10Gi, because a plain number means bytes"
                     default: 1Gi
                   storageClassName:
                     description: StorageClass of the volumes. If unset, the default class is used. A change replaces members on volumes of another class, one at a time.

@@ -49,6 +49,13 @@ TEST_F(Conditions, AFullStoreIsNotAvailableAndWarnsBefore) {
   EXPECT_EQ(condition("Stalled"), "True/NoSpace");
 }
 
+TEST_F(Conditions, ADemotedClusterIsNotAvailable) {
+  o_.replication.role = Role::kStandby;
+  EXPECT_EQ(condition("Available"), "True/WriteCommitted");
+  o_.replication.role = Role::kDemoted;
+  for (const char* type : {"Ready", "Available"}) EXPECT_EQ(condition(type), "False/Demoted");
+}
+
 TEST_F(Conditions, MembersWithoutMemoryAreNeitherReplacedNorALostQuorum) {
   given({"pod demo-b cause=OOMKilled restarts=9", "endpoint demo-b silent=900"});
   EXPECT_EQ(action(), "");

@@ -253,6 +253,8 @@ class Reporter {
   Condition available(std::string_view type) const {
     if (const Condition space = space_condition(o_); space.reason == "NoSpace")
       return say(type, Truth::kFalse, space.reason, space.message);
+    if (o_.replication.role == Role::kDemoted)
+      return say(type, Truth::kFalse, "Demoted", "this cluster is no longer the primary, and serves no clients");
     // A proposal that was committed proves more than a read: the leader's disk and a quorum take writes now.
     if (o_.write_probe.answered) {
       return say(type, Truth::kTrue, "WriteCommitted", "the operator's latest test write was committed");

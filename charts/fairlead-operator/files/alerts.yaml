@@ -27,6 +27,15 @@ groups:
           description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
   - name: fairlead-clusters
     rules:
+      # All other alerts here depend on the leader's metrics, and are silent without them.
+      - alert: FairleadOperatorAbsent
+        expr: absent(fairlead_operator_leader == 1)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No Fairlead operator is active, so clusters are not repaired and scheduled backups do not run."
+          description: "Check that the operator's pods are running, and that Prometheus scrapes them."
       - alert: FairleadClusterStalled
         expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="Stalled",status="True"}) == 1
         for: 5m

@@ -1,5 +1,5 @@
 {{- if .Values.crds.install }}
-# Warns about misspelled keys in free-form fields. It never rejects a request, so existing manifests still apply.
+# Warns about misspelled keys in free-form fields, and about missing units. It never rejects a request, so existing manifests still apply.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -24,6 +24,8 @@ spec:
   {{- end }}
   - expression: "!string(variables.spec.?resources.?requests.?memory.orValue('')).endsWith('m')"
     message: "spec.resources.requests.memory is in thousandths of a byte: use Mi"
+  - expression: "!quantity(string(variables.spec.?storage.?size.orValue('1Gi'))).isLessThan(quantity('1Mi'))"
+    message: "spec.storage.size needs a unit, such as 10Gi, because a plain number means bytes"
   - expression: variables.spec.?scheduling.?affinity.orValue({}).all(key, key in ['nodeAffinity', 'podAffinity', 'podAntiAffinity'])
     message: "spec.scheduling.affinity has an unknown key: use nodeAffinity, podAffinity or podAntiAffinity"
 ---
