@@ -236,7 +236,7 @@ spec:
   - expression: "!has(oldObject.spec.deletionProtection) || !oldObject.spec.deletionProtection"
     message: "the cluster is protected: set spec.deletionProtection to false before you delete it"
 ---
-# Warns about misspelled keys in free-form fields. It never rejects a request, so existing manifests still apply.
+# Warns about misspelled keys in free-form fields, and about missing units. It never rejects a request, so existing manifests still apply.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -263,6 +263,8 @@ spec:
     message: "spec.resources.limits has an unknown key: use cpu, memory or ephemeral-storage"
   - expression: "!string(variables.spec.?resources.?requests.?memory.orValue('')).endsWith('m')"
     message: "spec.resources.requests.memory is in thousandths of a byte: use Mi"
+  - expression: "!quantity(string(variables.spec.?storage.?size.orValue('1Gi'))).isLessThan(quantity('1Mi'))"
+    message: "spec.storage.size needs a unit, such as 10Gi, because a plain number means bytes"
   - expression: variables.spec.?scheduling.?affinity.orValue({}).all(key, key in ['nodeAffinity', 'podAffinity', 'podAntiAffinity'])
     message: "spec.scheduling.affinity has an unknown key: use nodeAffinity, podAffinity or podAntiAffinity"
 ---

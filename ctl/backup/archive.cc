@@ -92,7 +92,7 @@ PruneResult apply_rules(const std::vector<Backup>& all, const KeptBy& rules) {
   PruneResult out;
   std::vector<Backup> intact;
   for (const Backup& b : all) (b.problem.empty() ? intact : out.damaged).push_back(b);
-  const std::vector<std::vector<std::string>> kept = rules(intact);
+  const std::vector<std::vector<std::string>> kept = rules(intact, out.damaged);
   for (size_t i = 0; i < intact.size(); i++) out.backups.push_back({intact[i], kept[i]});
   return out;
 }
@@ -235,7 +235,7 @@ Status verify_object(Store& store, Backup& backup) {
 }
 
 KeptBy retention_by_time(const Retention& rules) {
-  return [rules](const std::vector<Backup>& backups) {
+  return [rules](const std::vector<Backup>& backups, const std::vector<Backup>&) {
     // kept_by() treats the first of two equal times as newer, so the list is reversed.
     std::vector<int64_t> times;
     for (auto b = backups.rbegin(); b != backups.rend(); ++b) times.push_back(b->manifest.created);

@@ -61,8 +61,10 @@ struct PruneResult {
   std::vector<Backup> damaged;         // these are never removed
   std::vector<std::string> leftovers;  // the removed objects and uploads of interrupted saves
 };
-// Returns the retention rules that keep each of these intact backups, which are sorted oldest first.
-using KeptBy = std::function<std::vector<std::vector<std::string>>(const std::vector<Backup>&)>;
+// Returns the retention rules that keep each of the intact backups, which are sorted oldest first. The damaged ones do not
+// count, but may show which history is current.
+using KeptBy = std::function<std::vector<std::vector<std::string>>(const std::vector<Backup>& intact,
+                                                                   const std::vector<Backup>& damaged)>;
 KeptBy retention_by_time(const Retention& rules);
 // Applies the retention rules to the backups named `name`, and calls remove_leftovers(). All retained backups are
 // verified before any is removed. With `dry_run`, nothing is removed.

@@ -338,7 +338,8 @@ void print_possible_loss(const ClusterStatus& status, const Output& output) {
       "holders.");
 }
 
-void check_source_is_lost(const ClientOptions& source, Process& process, const ClusterStatus& standby) {
+// Returns whether the source has restarted empty.
+bool check_source_is_lost(const ClientOptions& source, Process& process, const ClusterStatus& standby) {
   const replicator::Answer alive = accepts_writes(process, source, standby);
   if (alive.is_yes())
     fail(kExitError,
@@ -348,6 +349,7 @@ void check_source_is_lost(const ClientOptions& source, Process& process, const C
                          ". If you are sure that it accepts no writes, omit --from");
   if (!alive.detail.empty())
     fprintf(stderr, "Warning: %s, and accepts writes. Stop it, or make it a standby\n", alive.detail.c_str());
+  return !alive.detail.empty();
 }
 
 // A standby that has lost its data and restarted is a primary too, but promoting it again is no success.
@@ -387,7 +389,7 @@ void promote(Context& c) {
   }
   check_timeline(c, status);
   const ClientOptions source = c.given("from") ? side_options(c, "from") : ClientOptions();
-  if (c.given("from")) check_source_is_lost(source, process, status);
+  const bool source_is_empty = c.given("from") && check_source_is_lost(source, process, status);
   if (status.seeding() && status.complete_revision() == 0)
     fail(kExitError, "the standby has never had a complete copy of its source: restore a backup instead");
   if (drill && status.feature_level() < state::kLevelAncestry)
@@ -410,6 +412,7 @@ void promote(Context& c) {
         "directories, and run 'replicate' again.");
   if (status.role() == ClusterStatus::DEMOTED)
     return output.line("If the cluster that had replaced this one is a primary, stop it. It cannot be demoted.");
+  if (source_is_empty) return;
   const std::string old_primary = c.given("from") ? shell_quote(addresses_of(source)) : "OLD_PRIMARY";
   output.line("If the former primary can return, keep this running until it has demoted that cluster: " +
               fence_command(old_primary, cluster.options()));

@@ -3,6 +3,7 @@
 #include <ctime>
 
 #include "base/text.h"
+#include "base/units.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
@@ -17,7 +18,8 @@ namespace {
 
 using backup::Reason;
 
-constexpr int kNamesMax = 10;  // how many object names one save tries
+constexpr int64_t kLagWarnMs = 90'000;  // A standby that follows an idle archive advances once a minute.
+constexpr int kNamesMax = 10;           // how many object names one save tries
 
 Status cluster_error(Client& client, const grpc::Status& status) {
   return backup::failure(Reason::kClusterUnavailable,
@@ -54,6 +56,9 @@ replicator::ClusterStatus status_or_warning(Client& client, const std::shared_pt
             status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(status.status()).c_str());
   else if (status->role() == replicator::ClusterStatus::DEMOTED)
     fputs("Warning: this cluster is demoted, so its backups lack all later writes. Back up the new primary\n", stderr);
+  else if (status->role() == replicator::ClusterStatus::STANDBY && status->lag_ms() > kLagWarnMs)
+    fprintf(stderr, "Warning: this standby is %s behind its source, and so is the backup\n",
+            format_duration(status->lag_ms() / 1000 * 1'000'000'000).c_str());
   return status.is_ok() ? *std::move(status) : replicator::ClusterStatus();
 }
 

@@ -18,6 +18,7 @@ import random
 import re
 import secrets
 import shutil
+import time
 
 import pytest
 from harness import CallError, Cluster, Process, b64, programs, run, unb64
@@ -262,6 +263,7 @@ class Administrator(World):
         self.lose_production()
         shutil.rmtree(self.production[0].data)
         self.ambiguous = True
+        time.sleep(1)  # Without its manifest, a snapshot has its time in whole seconds.
         self.back_up_other(self.production.start(), History(), self.archiver)
 
     def restore_in_place(self):

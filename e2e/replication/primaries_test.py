@@ -16,6 +16,15 @@ def start_pair(work, size=1, *flags, **options):
     return Pair(source, Cluster(work, 1, name="b").start(), *flags)
 
 
+def restore_in_place(member):
+    member.ctl("snapshot", "save", snapshot := member.data.parent / "snapshot.db")
+    member.kill()
+    shutil.rmtree(member.data)
+    identity = f"--name={member.name}", f"--initial-advertise-peer-urls={member.peer_url}", f"--initial-cluster={member.initial_cluster}"
+    fairleadctl("snapshot", "restore", snapshot, f"--data-dir={member.data}", *identity)
+    member.start()
+
+
 @pytest.fixture
 def pair(work):
     return start_pair(work)
@@ -78,15 +87,10 @@ def test_a_source_whose_certificate_is_not_trusted_is_not_lost(work, pki):
     assert "is now the primary" in pair.target.ctl(*promote).stdout
 
 
-def test_a_source_with_another_history_is_lost_only_if_it_is_empty(pair, work):
+def test_a_source_with_another_history_is_lost_only_if_it_is_empty(pair):
     member, promote = pair.source[0], ("promote", "--force", f"--from={pair.source.endpoints}")
     pair.replicate().stop()
-    member.ctl("snapshot", "save", work / "source.db")
-    member.kill()
-    shutil.rmtree(member.data)
-    identity = f"--name={member.name}", f"--initial-advertise-peer-urls={member.peer_url}", f"--initial-cluster={member.initial_cluster}"
-    fairleadctl("snapshot", "restore", work / "source.db", f"--data-dir={member.data}", *identity)
-    member.start()
+    restore_in_place(member)
     assert "may have been restored" in pair.target.ctl(*promote, code=1).stderr
     member.kill()
     shutil.rmtree(member.data)
@@ -121,6 +125,22 @@ def test_a_quorum_recovery_of_the_new_primary_does_not_hide_the_promotion(pair):
     target.ctl("promote", "--force")
     target.ctl("member", "add", "spare", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
     target.restart("--force-new-cluster")
+    pair.source.start()
+    assert replicator.wait() == 0 and role(pair.source) == "demoted"
+
+
+@pytest.mark.parametrize("event", ["switchover", "restore"])
+def test_the_old_primary_is_demoted_although_the_new_one_has_moved_on(pair, work, event):
+    replicator = pair.replicate()
+    pair.source.kill()
+    pair.target.ctl("promote", "--force")
+    if event == "restore":
+        restore_in_place(pair.target[0])
+    else:
+        onward = Pair(pair.target, Cluster(work, 1, name="third").start())
+        onward.replicate()
+        onward.run("switchover", "--yes")
+        Pair(onward.target, onward.source).replicate()
     pair.source.start()
     assert replicator.wait() == 0 and role(pair.source) == "demoted"
 

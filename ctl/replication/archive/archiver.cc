@@ -157,8 +157,11 @@ Result<ClusterStatus> Archiver::source_status() {
     status = source_->change_role(
         replicator::role_request(replicator::RoleRequest::START_TIMELINE, *status, session_.env.random()));
   if (!status.is_ok()) return source_error(status.status());
-  if (status->role() == ClusterStatus::STANDBY)
+  if (status->role() == ClusterStatus::STANDBY) {
+    // A restore should learn that the archive has ended at a switchover.
+    if (replicator::successor_of(timeline_, *status) != nullptr) std::ignore = record_timeline(*status);
     return source_error(unavailable("the source is a standby; archiving begins when it is promoted"));
+  }
   timeline_ = replicator::timeline_of(*status);
   if (const Status recorded = record_timeline(*status); !recorded.is_ok()) session_.report(recorded);
   return status;
@@ -166,9 +169,10 @@ Result<ClusterStatus> Archiver::source_status() {
 
 // A restore must learn of a new timeline even if the cluster is lost before its first base backup is complete.
 Status Archiver::record_timeline(const ClusterStatus& source) {
-  if (recorded_timeline_ == timeline_ || source.ancestry().empty() || PLANTED(kTimelineNotRecorded)) return {};
+  const uint64_t timeline = replicator::timeline_of(source);
+  if (recorded_timeline_ == timeline || source.ancestry().empty() || PLANTED(kTimelineNotRecorded)) return {};
   RETURN_IF_ERROR(write_timeline_record(*store_, options_.root, replicator::ancestry_of(source)));
-  recorded_timeline_ = timeline_;
+  recorded_timeline_ = timeline;
   records_at_ = 0;
   return {};
 }

@@ -116,6 +116,24 @@ std::string left_behind(const Inventory& inventory, const Ancestry& line) {
   return "using timeline " + hex(line.back().id) + ", and leaving behind the writes of " + join(others, " and of ");
 }
 
+// Fails if the line was created empty after a backup without ancestry had reached this revision. A damaged backup counts too.
+Status check_no_earlier_cluster(const Inventory& inventory, const Ancestry& line, int64_t revision) {
+  if (line.front().origin != Origin::kCreated) return {};
+  const Item* earlier = nullptr;
+  for (const Item& item : inventory.items) {
+    if (inventory.is_recorded(item.timeline) || item.last_revision < revision) continue;
+    // A time in whole seconds may seem to precede the creation of the backup's own cluster.
+    const bool may_be_own = item.complete || inventory.last_revision(line.back().id) > 1;
+    if (item.last_ms < line.front().began_ms - (may_be_own ? 1000 : 0) &&
+        (earlier == nullptr || item.last_ms > earlier->last_ms))
+      earlier = &item;
+  }
+  if (earlier == nullptr) return {};
+  return refusal(inventory,
+                 "this cluster was created empty, and an earlier one has a backup with keys: " + earlier->url,
+                 {line.back().id});
+}
+
 Result<std::vector<Stage>> latest_of_line(const Inventory& inventory, const Ancestry& line, bool exact) {
   std::vector<Stage> stages = stages_of_line(inventory, line);
   for (Stage& stage : stages) add_warning(stage, left_behind(inventory, line));
@@ -138,20 +156,7 @@ Result<std::vector<Stage>> latest_of_line(const Inventory& inventory, const Ance
     stage.warning = kUnknownAncestry;
     return stage;
   };
-  if (line.front().origin == Origin::kCreated) {
-    // A damaged backup still shows that there was other data. Times within a second of the creation prove nothing.
-    const bool written = inventory.last_revision(line.back().id) > 1;
-    const Item* earlier = nullptr;
-    for (const Item& item : inventory.items)
-      if (!inventory.is_recorded(item.timeline) && item.last_revision > 1 &&
-          item.last_ms < line.front().began_ms - (written || item.complete ? 1000 : 0) &&
-          (earlier == nullptr || item.last_ms > earlier->last_ms))
-        earlier = &item;
-    if (earlier != nullptr)
-      return refusal(inventory,
-                     "this cluster was created empty, and an earlier one has a backup with keys: " + earlier->url,
-                     {line.back().id});
-  }
+  RETURN_IF_ERROR(check_no_earlier_cluster(inventory, line, 2));
   // A job may have continued to back up the etcd that this cluster has replaced.
   stages.insert(stages.begin(), unrecorded(true));
   if (const Item* newer = newest_of(inventory, stages.front());
@@ -225,6 +230,8 @@ Result<std::vector<Stage>> point_of_any_line(const Inventory& inventory, const R
   std::erase_if(choices, [&](uint64_t id) { return id != chosen && !is_rival(inventory, request, chosen, id); });
   if (chosen != 0 && choices.size() > 1)
     return refusal(inventory, "several histories have " + point_text(request), choices);
+  if (chosen != 0 && request.revision)
+    RETURN_IF_ERROR(check_no_earlier_cluster(inventory, inventory.ancestry(chosen), *request.revision));
   const auto unrecorded = [&](const Item& item) {
     return !inventory.is_recorded(item.timeline) && has_point(item, request);
   };
@@ -325,10 +332,14 @@ std::vector<RetainedLine> lines_to_retain(const Inventory& inventory, bool snaps
     RetainedLine& line = add_line([&](const Item& item) {
       if (!inventory.is_recorded(item.timeline))
         return ancestry.front().origin != Origin::kCreated || item.last_ms >= ancestry.front().began_ms;
-      // A job that still backs up the demoted cluster must not crowd out the backups of the primary.
-      const bool is_frozen = !item.primary && item.last_ms > inventory.began_ms(head);
-      return item.timeline == head ||
-             (ended.contains(item.timeline) && inventory.are_related(item.timeline, head) && !is_frozen);
+      // The backups of a demoted cluster, or of a standby that has stalled, must not crowd out those of the primary.
+      const auto is_ahead = [&](const Item& other) {
+        return other.snapshot && other.timeline == item.timeline && other.last_ms < item.last_ms &&
+               other.last_revision > item.last_revision;
+      };
+      if (item.timeline == head) return item.primary || std::ranges::none_of(inventory.items, is_ahead);
+      return ended.contains(item.timeline) && inventory.are_related(item.timeline, head) &&
+             (item.primary || item.last_ms <= inventory.began_ms(head));
     });
     for (Stage& stage : stages_of_line(inventory, ancestry)) {
       std::ranges::reverse(stage.generations);

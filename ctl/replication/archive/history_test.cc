@@ -100,6 +100,26 @@ TEST_F(History, BackupsOfADemotedClusterAreRetainedSeparately) {
   EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).front().items, std::vector<size_t>{0});
 }
 
+TEST_F(History, BackupsOfAStalledStandbyAreRetainedSeparately) {
+  create(1, 10);
+  snapshot(1, 5, 20).primary = false;
+  snapshot(1, 9, 30);
+  snapshot(1, 5, 40).primary = false;
+  EXPECT_EQ(lines_to_retain(inventory_, true, kNowMs).front().items, (std::vector<size_t>{0, 1}));
+}
+
+TEST_F(History, ALostPrimaryThatReturnedWithoutAWriteEndsAfterAWhile) {
+  create(1, 10);
+  generation(1, 2, 5, 20, 100);
+  branch(2, 1, Origin::kForcedPromotion, 5, 50, 1000);
+  generation(2, 1005, 1009, 60, 130);
+  EXPECT_EQ(choice(), "refused");
+  inventory_.items.back().last_ms = 300'000;
+  EXPECT_EQ(choice(), "item1");
+  inventory_.items.front().last_revision = 6;
+  EXPECT_EQ(choice(), "refused");
+}
+
 TEST_F(History, AnArchivedStandbyThatWasStillEmptyIsNoRival) {
   create(1, 10);
   generation(1, 2, 9, 20, 90);

@@ -116,6 +116,13 @@ bool Inventory::is_ended_by(uint64_t timeline, uint64_t other, int64_t now_ms) c
       last_primary_ms(other) <= now_ms + kClockToleranceMs)
     return true;
   if (!are_related(timeline, other) && !(is_empty(timeline) && line.back().origin == Origin::kRestore)) return false;
+  // A lost primary may return briefly before it is demoted. An idle primary is archived once a minute.
+  constexpr int64_t kSilenceMs = 150'000;
+  if (is_child && line.back().origin == Origin::kForcedPromotion &&
+      last_revision(timeline) <= line.back().branch_revision &&
+      std::min(last_primary_ms(other), now_ms) > last_primary_ms(timeline) + kSilenceMs &&
+      std::ranges::none_of(items, [&](const Item& item) { return item.timeline == timeline && item.broken; }))
+    return true;
   const int64_t began = began_ms(other);
   if (last_primary_ms(timeline) >= began || began > now_ms + kClockToleranceMs) return false;
 

@@ -96,18 +96,21 @@ std::vector<const TimelineRecord*> expired_records(const Contents& contents, int
 
 backup::KeptBy retention_by_line(const backup::Store& store, Listing archive, const backup::Retention& rules,
                                  int64_t now_ms) {
-  return [&store, archive = std::move(archive), rules, now_ms](const std::vector<backup::Backup>& backups) {
+  return [&store, archive = std::move(archive), rules, now_ms](const std::vector<backup::Backup>& backups,
+                                                               const std::vector<backup::Backup>& damaged) {
     std::vector<backup::Candidate> candidates;
-    candidates.reserve(backups.size());
+    candidates.reserve(backups.size() + damaged.size());
     for (const backup::Backup& b : backups) candidates.push_back({b.object, b});
+    for (const backup::Backup& b : damaged) candidates.push_back({b.object, b, true});
     const Contents contents = make_contents(store, archive, candidates);
     const size_t first = archive.generations.size();
     std::vector<std::vector<std::string>> kept(backups.size());
-    for (const RetainedLine& line : lines_to_retain(contents.inventory, true, now_ms)) {
+    for (RetainedLine& line : lines_to_retain(contents.inventory, true, now_ms)) {
+      std::erase_if(line.items, [&](size_t i) { return i - first >= backups.size(); });
       std::vector<backup::Backup> own;
       own.reserve(line.items.size());
       for (const size_t i : line.items) own.push_back(backups[i - first]);
-      const std::vector<std::vector<std::string>> by_rules = backup::retention_by_time(rules)(own);
+      const std::vector<std::vector<std::string>> by_rules = backup::retention_by_time(rules)(own, {});
       for (size_t i = 0; i < own.size(); ++i)
         if (!by_rules[i].empty()) kept[line.items[i] - first] = by_rules[i];
       if (line.latest && kept[*line.latest - first].empty()) kept[*line.latest - first] = {"latest of its history"};

@@ -22,10 +22,18 @@ Status with_advice(const Status& divergence) {
                              "source, use a new, empty cluster");
 }
 
-// If `old` is still a primary, returns the timeline with which a forced promotion of `other` has replaced it.
-const fairleadpb::Timeline* replacement_of(const ClusterStatus& old, const ClusterStatus& other) {
-  const fairleadpb::Timeline* next = successor_of(timeline_of(old), other);
-  return old.role() == ClusterStatus::PRIMARY && next != nullptr && next->forced() ? next : nullptr;
+// Returns the timeline with which a forced promotion has replaced `old`. The ancestry also shows it after a restore.
+std::optional<state::Branch> forced_successor(uint64_t old, const ClusterStatus& other) {
+  if (const fairleadpb::Timeline* next = successor_of(old, other))
+    return next->forced() ? std::optional(state::Branch{next->id(), {}, next->branch_revision()}) : std::nullopt;
+  const state::Ancestry line = ancestry_of(other);
+  const auto parent = std::ranges::find(line, old, &state::Branch::id);
+  if (line.end() - parent < 2 || parent[1].origin != state::Origin::kForcedPromotion) return std::nullopt;
+  return parent[1];
+}
+
+std::optional<state::Branch> replacement_of(const ClusterStatus& old, const ClusterStatus& other) {
+  return old.role() == ClusterStatus::PRIMARY ? forced_successor(timeline_of(old), other) : std::nullopt;
 }
 
 Status two_primaries(const std::string& old, const std::string& promoted, const std::string& command) {
@@ -50,6 +58,16 @@ Status Replicator::run() {
 }
 
 Status Replicator::run_once() {
+  RETURN_IF_ERROR(target_.refresh());
+  // The promoted target may have been switched over or restored since, and the source must still be demoted.
+  if (forced_successor(followed_, target())) {
+    RETURN_IF_ERROR(read_source());
+    if (timeline_of(source_status_) == followed_) {
+      RETURN_IF_ERROR(demote_source());
+      env_.log("the target was promoted; replication has finished");
+      return {};
+    }
+  }
   RETURN_IF_ERROR(wait_for_other_replicator());
   if (followed_ == 0 || target().role() == ClusterStatus::STANDBY || target().timelines_size() <= 1) {
     RETURN_IF_ERROR(read_source());
@@ -57,7 +75,7 @@ Status Replicator::run_once() {
     RETURN_IF_ERROR(check_not_promoted());
     return attach_and_copy(false);
   }
-  if (const fairleadpb::Timeline* next = successor_of(followed_, target()); next != nullptr && next->forced()) {
+  if (forced_successor(followed_, target())) {
     RETURN_IF_ERROR(read_source());
     RETURN_IF_ERROR(timeline_of(source_status_) == followed_ ? demote_source() : check_not_promoted());
   }
@@ -73,10 +91,9 @@ Status Replicator::read_source() {
 }
 
 Status Replicator::check_not_promoted() const {
+  if (replacement_of(source_status_, target())) return two_primaries("source", "target", options_.demote_source);
   if (target().role() == ClusterStatus::STANDBY) return {};
-  if (replacement_of(source_status_, target()) != nullptr)
-    return two_primaries("source", "target", options_.demote_source);
-  if (replacement_of(target(), source_status_) != nullptr && source_status_.role() == ClusterStatus::PRIMARY)
+  if (replacement_of(target(), source_status_) && source_status_.role() == ClusterStatus::PRIMARY)
     return two_primaries("target", "source", options_.demote_target);
   if (target().role() != ClusterStatus::PRIMARY) return {};
   if (is_drill(target()))
@@ -108,7 +125,7 @@ Status Replicator::fence() {
     if (source_status_.role() != ClusterStatus::PRIMARY) return {};
     if (target().role() != ClusterStatus::PRIMARY)
       return failed_precondition("the source was not demoted, because the target has not replaced it");
-    if (is_drill(target()) || replacement_of(target(), source_status_) != nullptr) return check_not_promoted();
+    if (is_drill(target()) || replacement_of(target(), source_status_)) return check_not_promoted();
     if (is_drill(source_status_))
       return failed_precondition("the source is a copy from a drill, which the target has not replaced");
     return unavailable("the source is a primary with another history: stop it, or recreate it as a standby");
@@ -125,7 +142,6 @@ Status Replicator::check() {
 
 Status Replicator::wait_for_other_replicator() {
   if (takeover_ms_.failures() == 0) takeover_ms_.next();
-  RETURN_IF_ERROR(target_.refresh());
   bool logged = false;
   for (int64_t active_at = env_.now_ms(); target().role() == ClusterStatus::STANDBY;) {
     followed_ = timeline_of(target());
@@ -143,16 +159,16 @@ Status Replicator::wait_for_other_replicator() {
 }
 
 Status Replicator::demote_source() {
-  const fairleadpb::Timeline* next = replacement_of(source_status_, target());
-  if (next == nullptr || PLANTED(kOldPrimaryStays)) return {};
-  RoleRequest request = role_request(RoleRequest::DEMOTE, source_status_, next->id());
-  request.set_target(target().instance());
+  const std::optional<state::Branch> next = replacement_of(source_status_, target());
+  if (!next || PLANTED(kOldPrimaryStays)) return {};
+  RoleRequest request = role_request(RoleRequest::DEMOTE, source_status_, next->id);
+  request.set_target(target().instance() != 0 ? target().instance() : next->id);  // A restored cluster has no instance.
   RETURN_IF_ERROR(source_.change_role(request).status());
   if (const Answer fenced = source_.rejects_writes(); !fenced.is_yes())
     return {fenced.kind == Answer::kNo ? Code::kFailedPrecondition : Code::kUnavailable,
             "cannot demote the source: " + fenced.detail};
   env_.log("demoted the source, because a forced promotion replaced it at revision " +
-           std::to_string(next->branch_revision()) + "; it keeps its data, up to revision " +
+           std::to_string(next->branch_revision) + "; it keeps its data, up to revision " +
            std::to_string(source_status_.revision()));
   return {};
 }

@@ -1,6 +1,7 @@
 """Tests which history a restore, a rollback, a follower and retention choose when a store has several."""
 
 import json
+import os
 import shutil
 
 import pytest
@@ -170,3 +171,24 @@ def test_an_archive_is_restored_although_no_older_snapshot_is_readable(work, buc
         with archive.start():
             archive.put("key")
         archive.assert_current()
+
+
+def test_retention_keeps_the_backup_that_replaces_a_damaged_one(archive):
+    for value in "good", "mistake":
+        archive.source.put("key", value)
+        save(archive.source, archive.url, "--name=prod")
+    good = min((archive.url / "prod").glob("*-r2.db.zst"))
+    restored = Archive(archive.work, archive.source, str(good)).restore()[0]
+    restored.put("other", "value")
+    os.truncate(json.loads(save(restored, archive.url, "--name=prod", "-w=json").stdout)["location"], 10)
+    snapshot("prune", archive.url, "--name=prod", "--keep-last=1")
+    assert archive.restore()[0].get("key") == "good"
+
+
+def test_a_restore_warns_that_the_archive_ended_at_a_switchover(archive, work):
+    standby = make_standby(archive)
+    with archive.start():
+        fairleadctl("switchover", f"--from={archive.source.url}", f"--to={standby.url}", "--yes", "--command-timeout=60s")
+        Process(work / "back.log", programs.FAIRLEADCTL, "replicate", f"--from={standby.url}", f"--to={archive.source.url}").spawn()
+        wait_for("the new timeline's record", lambda: len(list((archive.url / "prod/timelines").glob("*.json"))) == 2)
+    assert "has no usable backup" in snapshot("restore", archive.url, archive.key_flag, f"--data-dir={work}/new").stderr
