@@ -4,7 +4,7 @@ fairlead_library(fairlead_replicator
 fairlead_library(fairlead_archive
   COLD_SOURCES archive/archiver.cc archive/block.cc archive/catalog.cc archive/follower.cc archive/recorder.cc archive/replay.cc
     archive/uploader.cc
-  COLD_SOURCES archive/contents.cc archive/history.cc archive/inventory.cc archive/maintenance.cc archive/recovery.cc
+  COLD_SOURCES archive/contents.cc archive/history.cc archive/inventory.cc archive/retention.cc archive/stages.cc archive/maintenance.cc archive/recovery.cc
   DEPS fairlead_backup fairlead_replicator fairlead_state fairlead_mvcc)
 fairlead_library(fairlead_ctl_replication
   COLD_SOURCES sources/any_source.cc sources/connection.cc sources/etcd_source.cc sources/etcd_stream.cc sources/etcd_watch.cc

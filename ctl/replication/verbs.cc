@@ -307,6 +307,9 @@ void switchover(Context& c) {
             : "The source will stop serving clients, and the target will become the primary.");
   if (from_etcd && !c.on("source-isolated")) describe_stop_of_etcd(c, clusters.source, output);
   if (c.on("dry-run")) {
+    // Other errors come from a lagging standby or a compaction, which the switchover itself waits for.
+    if (const Result<int64_t> compared = clusters.source.compare_keys(clusters.to); compared.code() == Code::kDataLoss)
+      must(compared.status());
     output.line("The checks passed. This was a dry run; nothing was changed.");
     return output.result("checked", target);
   }

@@ -258,6 +258,10 @@ Status prune_timeline(const backup::Location& location, const std::string& name,
   if (std::ranges::none_of(inventory.items, is_other))
     return invalid_argument("timeline " + hex(timeline) + " has the only backups named " + name +
                             "; nothing was removed");
+  for (const uint64_t current : inventory.current_timelines(now_unix_ms()))
+    if (inventory.is_ancestor(timeline, current))
+      fprintf(stderr, "Warning: the current timeline %s descends from this one, and loses its earlier restore points\n",
+              hex(current).c_str());
   for (size_t i = 0; i < inventory.items.size(); ++i) {
     if (inventory.items[i].timeline != timeline) continue;
     RETURN_IF_ERROR(remove_listed(inventory.items[i].url, dry_run, [&] {

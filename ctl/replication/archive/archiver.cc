@@ -5,6 +5,7 @@
 #include "base/planted.h"
 #include "base/text.h"
 #include "ctl/replication/archive/maintenance.h"
+#include "ctl/replication/stream/position.h"
 
 namespace fairlead::archive {
 
@@ -109,6 +110,7 @@ Status Archiver::collect_recorders() {
     if (status.code() == Code::kDataLoss) {
       session_.env.log(std::string(status.message()));
       if (slot == &current_) unusable_ = recorder->dir();
+      if (replicator::Position::is_divergence(status)) diverged_ = recorder->dir();
     } else {
       session_.env.log("another archiver has changed " + store_->url(recorder->dir()) + "; waiting until it stops");
       rival_ = Rival();
@@ -253,6 +255,10 @@ Status Archiver::start_base(const std::vector<Generation>& all) {
   *first.position.mutable_timelines() = source.timelines();
   *first.position.mutable_ancestry() = source.ancestry();
   first.position.set_compact_revision(-1);
+  // The timeline is the same, so only the epoch tells readers that the earlier generations have another history.
+  for (const Generation& g : all)
+    if (g.timeline == timeline_ && !g.files.empty())
+      first.position.set_epoch(std::max(first.position.epoch(), g.files.back().epoch + (g.dir == diverged_ ? 1 : 0)));
   const std::string dir = generation_dir(options_.root, first.generation, timeline_);
   if (current_ && current_->key_id() != key_id()) session_.env.log("the encryption key has changed");
   session_.env.log("taking a base backup in " + store_->url(dir));

@@ -77,6 +77,7 @@ class Archiver {
   std::optional<backup::Key> key_;
   std::string unusable_;  // the directory of a generation that must not be continued
   bool attached_before_ = false;
+  std::string diverged_;              // the generation whose last revision the source no longer has
   bool replaced_unreadable_ = false;  // If the new generation cannot be read either, another one would not help.
   uint64_t timeline_ = 0;             // the source's, once it has responded
   uint64_t recorded_timeline_ = 0;    // the last one that is known to have a record in the store

@@ -288,7 +288,8 @@ Result<File> Catalog::inspect(const Generation& generation, File file, const bac
                       false,
                       h.key_id,
                       h.position.oldest_revision(),
-                      replicator::ancestry_of(h.position)};
+                      replicator::ancestry_of(h.position),
+                      h.position.epoch()};
 }
 
 // Returns the longest file that has the next block and is not known to be damaged.

@@ -23,6 +23,7 @@ struct File {
   std::string key_id = {};
   int64_t oldest_revision = 0;
   state::Ancestry ancestry = {};
+  uint64_t epoch = 0;  // how often the source was restored or replaced without getting a new timeline
 };
 
 struct Generation {

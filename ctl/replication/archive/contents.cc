@@ -21,6 +21,7 @@ Item item_of(const backup::Store& store, const Generation& g) {
   item.first_revision = g.oldest_revision();
   item.last_revision = g.last_revision();
   item.first_ms = g.first_ms();
+  item.epoch = g.files.back().epoch;
   item.latest_ms = g.last_ms();
   for (const File& file : g.files) item.latest_ms = std::max(item.latest_ms, file.to_ms);
   if (item.broken) item.last_ms = std::max(g.last_ms(), item.stored_at * 1000);

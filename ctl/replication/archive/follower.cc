@@ -110,6 +110,15 @@ Result<Cursor> ArchiveSource::start(const ClusterStatus& target, int64_t from) {
     while (target.consistent() && file != &g->files.back() && file->last_revision < target.revision()) ++file;
     return Cursor(catalog_, *g, file->first, true);
   }
+  const auto is_abandoned_position = [&](const Generation& g) {
+    return g.timeline == generations_.back().timeline &&
+           g.files.back().epoch < generations_.back().files.back().epoch && g.oldest_revision() <= target.revision() &&
+           target.revision() <= g.last_revision();
+  };
+  if (!target.seeding() && std::ranges::any_of(generations_, is_abandoned_position))
+    return failed_precondition(
+        "the archived cluster was restored or replaced. The target is unchanged. To keep its data, run 'promote "
+        "--force'; to follow the archive, use a new, empty cluster");
   return mvcc::err_compacted();
 }
 

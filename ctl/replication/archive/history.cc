@@ -7,13 +7,13 @@
 #include "base/planted.h"
 #include "base/text.h"
 #include "base/time.h"
+#include "ctl/replication/archive/stages.h"
 
 namespace fairlead::archive {
 namespace {
 
 using state::Ancestry;
 using state::Origin;
-using ItemFilter = std::function<bool(const Item&)>;
 
 constexpr std::string_view kUnknownAncestry =
     "this backup was chosen by its time. It does not record its ancestry, because it comes from etcd, from an older "
@@ -36,21 +36,6 @@ std::string point_text(const Request& request) {
                           : format_rfc3339(Timestamp::from_ms(request.time_ms.value_or(0)), 3);
 }
 
-Stage stage_of(const Inventory& inventory, uint64_t timeline, const ItemFilter& filter) {
-  Stage stage{timeline};
-  for (size_t i = 0; i < inventory.items.size(); ++i)
-    if (const Item& item = inventory.items[i]; filter(item))
-      (item.snapshot ? stage.snapshots : stage.generations).push_back(i);
-  // On one timeline a higher revision is later, whatever the clocks say.
-  const bool by_revision = timeline != 0 && !PLANTED(kLatestByClock);
-  std::ranges::stable_sort(stage.snapshots, std::greater(), [&](size_t i) {
-    const Item& item = inventory.items[i];
-    return std::tuple(by_revision ? item.last_revision : 0, by_revision && item.primary, item.last_ms,
-                      item.last_revision);
-  });
-  return stage;
-}
-
 bool is_usable(const Inventory& inventory, const Stage& stage) {
   const auto usable = [&](size_t i) { return inventory.items[i].complete || inventory.items[i].broken; };
   return std::ranges::any_of(stage.generations, usable) || std::ranges::any_of(stage.snapshots, usable);
@@ -67,36 +52,8 @@ const Item* newest_of(const Inventory& inventory, const Stage& stage) {
   return newest;
 }
 
-// Returns the complete item with the highest revision. Of several, it returns the last.
-std::optional<size_t> most_advanced(const Inventory& inventory, const ItemFilter& filter) {
-  std::optional<size_t> best;
-  for (size_t i = 0; i < inventory.items.size(); ++i)
-    if (const Item& item = inventory.items[i];
-        item.complete && filter(item) && (!best || item.last_revision >= inventory.items[*best].last_revision))
-      best = i;
-  return best;
-}
-
 void add_warning(Stage& stage, const std::string& text) {
   if (!text.empty()) stage.warning += (stage.warning.empty() ? "" : "; ") + text;
-}
-
-// Returns one stage for each timeline of the line, the newest first.
-std::vector<Stage> stages_of_line(const Inventory& inventory, const Ancestry& line) {
-  std::vector<Stage> stages;
-  int64_t limit = INT64_MAX;
-  for (auto branch = line.rbegin(); branch != line.rend(); ++branch) {
-    Stage& stage = stages.emplace_back(stage_of(inventory, branch->id, [&](const Item& item) {
-      return item.timeline == branch->id && item.first_revision <= limit &&
-             (limit != INT64_MAX || !inventory.was_reverted(item));
-    }));
-    stage.revision_max = limit;
-    if (branch != line.rbegin())
-      stage.warning = "timeline " + hex(line.back().id) + " has no usable backup of its own, so its ancestor " +
-                      hex(branch->id) + " is used up to revision " + std::to_string(limit) + ", where they branched";
-    if (!PLANTED(kAncestorBeyondBranch)) limit = std::min(limit, branch->branch_revision);
-  }
-  return stages;
 }
 
 // Names the backups that are later than the chosen ones by their time or by their revision.
@@ -136,6 +93,7 @@ Status check_no_earlier_cluster(const Inventory& inventory, const Ancestry& line
 
 Result<std::vector<Stage>> latest_of_line(const Inventory& inventory, const Ancestry& line, bool exact) {
   std::vector<Stage> stages = stages_of_line(inventory, line);
+  drop_reverted(inventory, stages.front());
   for (Stage& stage : stages) add_warning(stage, left_behind(inventory, line));
   if (exact) {
     if (std::ranges::any_of(stages, [&](const Stage& stage) { return is_usable(inventory, stage); })) return stages;
@@ -175,14 +133,19 @@ Result<std::vector<Stage>> latest(const Inventory& inventory, const Request& req
   if (current.size() > 1) return refusal(inventory, "several histories are current", current);
   if (current.size() == 1) return latest_of_line(inventory, inventory.ancestry(current.front()), false);
   // No timeline is current. Any recorded backup is of a drill, or of a timeline whose successor has no backup.
-  const auto is_recorded = [&](const Item& item) { return inventory.is_recorded(item.timeline); };
-  if (std::ranges::any_of(inventory.items, [&](const Item& item) { return is_recorded(item) && item.complete; }))
+  const auto is_recorded = [&](const Item& item) { return item.complete && inventory.is_recorded(item.timeline); };
+  const auto is_no_drill = [&](const Item& item) { return !inventory.is_drill(item.timeline); };
+  const auto is_ended = [&](const Item& item) { return is_recorded(item) && is_no_drill(item); };
+  const auto is_unrecorded = [&](const Item& item) { return item.complete && !is_recorded(item); };
+  if (std::ranges::any_of(inventory.items, std::ranges::any_of(inventory.items, is_unrecorded)
+                                               ? ItemFilter(is_ended)
+                                               : ItemFilter(is_recorded)))
     return refusal(inventory, "no backup here belongs to a current history, and that of a drill is never the default",
                    inventory.timelines());
-  Stage stage = stage_of(inventory, 0, [](const Item&) { return true; });
+  Stage stage = stage_of(inventory, 0, is_no_drill);
   if (stage.generations.size() + stage.snapshots.size() > 1) stage.warning = kUnknownAncestry;
   const Item* newest = newest_of(inventory, stage);
-  const std::optional<size_t> best = most_advanced(inventory, [](const Item&) { return true; });
+  const std::optional<size_t> best = most_advanced(inventory, is_no_drill);
   if (newest != nullptr && best && newest->last_revision != 0 &&
       newest->last_revision < inventory.items[*best].last_revision) {
     const std::string earlier = "an earlier backup has revision " +
@@ -284,11 +247,37 @@ Result<std::vector<Stage>> point_of_line(const Inventory& inventory, const Reque
       {others.begin(), others.end()});
 }
 
+// A cluster that has gone back without a new timeline has no known branch point, so any earlier point may be abandoned.
+Status check_not_reverted(const Inventory& inventory, const Request& request, Stage& stage) {
+  std::vector<std::string> urls;
+  bool reverted = false, reused = false;
+  for (const size_t i : stage.generations) {
+    const Item& item = inventory.items[i];
+    const bool was_reverted = inventory.was_reverted(item);
+    reused = reused || (!was_reverted && request.revision && item.last_revision >= request.revision);
+    if (!has_point(item, request)) continue;
+    urls.push_back(item.url);
+    reverted = reverted || was_reverted;
+  }
+  if (!reverted) return {};
+  const std::string problem = "the cluster has been restored or replaced since " + point_text(request) +
+                              " was archived, and may have discarded those writes";
+  if (reused || (!request.line.empty() && !request.exact_line))
+    return invalid_argument(problem +
+                            ". To use that point anyway, pass the URL of a generation, the oldest first:\n  " +
+                            join(urls, "\n  "));
+  add_warning(stage, problem);
+  return {};
+}
+
 }  // namespace
 
 Result<std::vector<Stage>> choose_history(const Inventory& inventory, const Request& request) {
   if (!request.time_ms && !request.revision) return latest(inventory, request);
-  return request.line.empty() ? point_of_any_line(inventory, request) : point_of_line(inventory, request);
+  ASSIGN_OR_RETURN(std::vector<Stage> stages,
+                   request.line.empty() ? point_of_any_line(inventory, request) : point_of_line(inventory, request));
+  RETURN_IF_ERROR(check_not_reverted(inventory, request, stages.front()));
+  return stages;
 }
 
 uint64_t timeline_to_follow(const Inventory& inventory, const Ancestry& standby, int64_t now_ms) {
@@ -310,72 +299,6 @@ uint64_t timeline_to_follow(const Inventory& inventory, const Ancestry& standby,
     steps_max = steps;
   }
   return found;
-}
-
-std::vector<RetainedLine> lines_to_retain(const Inventory& inventory, bool snapshots, int64_t now_ms) {
-  std::vector<RetainedLine> lines;
-  std::set<size_t> assigned;
-  const auto add_line = [&](const ItemFilter& filter) -> RetainedLine& {
-    RetainedLine& line = lines.emplace_back();
-    for (size_t i = 0; i < inventory.items.size(); ++i)
-      if (inventory.items[i].snapshot == snapshots && filter(inventory.items[i])) line.items.push_back(i);
-    assigned.insert(line.items.begin(), line.items.end());
-    return line;
-  };
-  if (PLANTED(kRetentionAcrossLines)) return {add_line([](const Item&) { return true; })};
-  std::set<uint64_t> ended;
-  for (const uint64_t id : inventory.timelines())
-    if (!inventory.is_drill(id) && inventory.has_ended(id, now_ms)) ended.insert(id);
-
-  for (const uint64_t head : inventory.current_timelines(now_ms)) {
-    const Ancestry ancestry = inventory.ancestry(head);
-    RetainedLine& line = add_line([&](const Item& item) {
-      if (!inventory.is_recorded(item.timeline))
-        return ancestry.front().origin != Origin::kCreated || item.last_ms >= ancestry.front().began_ms;
-      // The backups of a demoted cluster, or of a standby that has stalled, must not crowd out those of the primary.
-      const auto is_ahead = [&](const Item& other) {
-        return other.snapshot && other.timeline == item.timeline && other.last_ms < item.last_ms &&
-               other.last_revision > item.last_revision;
-      };
-      if (item.timeline == head) return item.primary || std::ranges::none_of(inventory.items, is_ahead);
-      return ended.contains(item.timeline) && inventory.are_related(item.timeline, head) &&
-             (item.primary || item.last_ms <= inventory.began_ms(head));
-    });
-    for (Stage& stage : stages_of_line(inventory, ancestry)) {
-      std::ranges::reverse(stage.generations);
-      const std::vector<size_t>& best_first = snapshots ? stage.snapshots : stage.generations;
-      const auto best = std::ranges::find_if(best_first, [&](size_t i) { return inventory.items[i].complete; });
-      if (best != best_first.end() && !line.latest) line.latest = *best;
-    }
-  }
-  // The rest are drills, backups of unknown ancestry, and histories that ended without a related successor.
-  std::set<uint64_t> rest;
-  const auto group_of = [&](const Item& item) { return inventory.is_recorded(item.timeline) ? item.timeline : 0; };
-  for (size_t i = 0; i < inventory.items.size(); ++i)
-    if (inventory.items[i].snapshot == snapshots && !assigned.contains(i)) rest.insert(group_of(inventory.items[i]));
-  for (const uint64_t group : rest)
-    add_line([&](const Item& item) {
-      return group_of(item) == group && !assigned.contains(&item - inventory.items.data());
-    });
-  // Writes that no later timeline has are never expired: a parent that seems to have ended may be production, and its child
-  // a test copy. A backup without ancestry may be the last one from before its cluster restarted empty.
-  std::set<uint64_t> groups;
-  for (const Item& item : inventory.items) groups.insert(group_of(item));
-  for (const uint64_t group : groups) {
-    const std::optional<size_t> last =
-        most_advanced(inventory, [&](const Item& item) { return group_of(item) == group; });
-    if (!last || inventory.items[*last].snapshot != snapshots) continue;
-    const int64_t revision = inventory.items[*last].last_revision;
-    const auto has_its_writes = [&](uint64_t head) {
-      const std::vector<Stage> stages = stages_of_line(inventory, inventory.ancestry(head));
-      if (group == 0) return inventory.last_revision(head) >= revision;
-      return std::ranges::any_of(stages,
-                                 [&](const Stage& s) { return s.timeline == group && s.revision_max >= revision; });
-    };
-    const std::vector<uint64_t> current = inventory.current_timelines(now_ms);
-    if (revision > 1 && std::ranges::none_of(current, has_its_writes)) lines.push_back({{}, last});
-  }
-  return lines;
 }
 
 }  // namespace fairlead::archive

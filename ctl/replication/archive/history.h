@@ -25,7 +25,8 @@ struct Item {
   int64_t first_revision = 0, last_revision = 0;
   int64_t first_ms = 0, last_ms = 0;  // by the clock of the program that wrote it
   int64_t latest_ms = 0;              // later than last_ms if that clock was set back
-  int64_t stored_at = 0;              // when its last object was written, in Unix seconds by the store's clock
+  uint64_t epoch = 0;     // of a generation: how often its source was restored without getting a new timeline
+  int64_t stored_at = 0;  // when its last object was written, in Unix seconds by the store's clock
 };
 
 class Inventory {
@@ -49,7 +50,7 @@ class Inventory {
   bool are_related(uint64_t a, uint64_t b) const;  // Timelines of unknown origin count as related.
   bool is_drill(uint64_t timeline) const;
   bool is_empty(uint64_t timeline) const;  // It was created empty, and no backup shows a write.
-  // Returns whether the cluster was later archived at a lower revision, because its disk was reverted to an old copy.
+  // Returns whether an archiver has seen the cluster go back since, as after a restore of etcd or of a disk image.
   bool was_reverted(const Item& item) const;
   bool is_ancestor(uint64_t ancestor, uint64_t of) const;
   int64_t began_ms(uint64_t timeline) const;

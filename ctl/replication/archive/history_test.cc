@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 namespace fairlead::archive {
 
 namespace {
@@ -118,6 +120,31 @@ TEST_F(History, ALostPrimaryThatReturnedWithoutAWriteEndsAfterAWhile) {
   EXPECT_EQ(choice(), "item1");
   inventory_.items.front().last_revision = 6;
   EXPECT_EQ(choice(), "refused");
+}
+
+TEST_F(History, APointFromBeforeARestoreOfEtcdIsNotUsedSilently) {
+  generation(1, 2, 6, 10, 20);
+  generation(1, 9, 12, 30, 40).epoch = 1;
+  EXPECT_EQ(choice({.revision = 6}), "refused");
+  EXPECT_NE(choice({.time_ms = 15'000}), "refused");
+  EXPECT_NE(warning_.find("may have discarded"), std::string::npos);
+  EXPECT_EQ(choice({.revision = 10}), "item1");
+  EXPECT_EQ(lines_to_retain(inventory_, false, kNowMs).back().latest, 0u);
+}
+
+TEST_F(History, RetentionKeepsTheLastBackupBeforeEachFallOfTheRevision) {
+  for (const auto& [revision, at] : {std::pair{13, 10}, {5, 20}, {7, 30}, {1, 40}}) snapshot(0, revision, at);
+  std::set<size_t> kept;
+  for (const RetainedLine& line : lines_to_retain(inventory_, true, kNowMs))
+    if (line.latest) kept.insert(*line.latest);
+  EXPECT_EQ(kept, (std::set<size_t>{0, 2}));
+}
+
+TEST_F(History, ADrillDoesNotHideTheBackupsOfEtcd) {
+  snapshot(0, 5, 10);
+  branch(2, 1, Origin::kDrill, 5, 20, 1000);
+  snapshot(2, 1009, 30);
+  EXPECT_EQ(choice(), "item0");
 }
 
 TEST_F(History, AnArchivedStandbyThatWasStillEmptyIsNoRival) {

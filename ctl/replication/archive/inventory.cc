@@ -55,6 +55,9 @@ bool Inventory::is_empty(uint64_t timeline) const {
 // Only an archiver is sure to see the current revision. A snapshot may come from a member that lags.
 bool Inventory::was_reverted(const Item& item) const {
   return std::ranges::any_of(items, [&](const Item& later) {
+    if (!item.snapshot && item.complete && &later > &item && later.timeline == item.timeline &&
+        later.epoch > item.epoch)
+      return true;
     return later.timeline == item.timeline && !later.snapshot && later.complete && !later.broken &&
            later.last_revision < item.last_revision && later.first_ms > item.last_ms &&
            later.stored_at > item.stored_at;

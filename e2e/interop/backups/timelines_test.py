@@ -7,7 +7,7 @@ import shutil
 import pytest
 from archives import Archive
 from backup_support import save, snapshot
-from harness import Member, Process, fairleadctl, programs, wait_for
+from harness import Member, Process, fairleadctl, programs, run, wait_for
 
 
 @pytest.fixture
@@ -192,3 +192,28 @@ def test_a_restore_warns_that_the_archive_ended_at_a_switchover(archive, work):
         Process(work / "back.log", programs.FAIRLEADCTL, "replicate", f"--from={standby.url}", f"--to={archive.source.url}").spawn()
         wait_for("the new timeline's record", lambda: len(list((archive.url / "prod/timelines").glob("*.json"))) == 2)
     assert "has no usable backup" in snapshot("restore", archive.url, archive.key_flag, f"--data-dir={work}/new").stderr
+
+
+def test_a_restore_of_etcd_stops_a_follower_and_a_rollback(work):
+    etcd, follower = Member(work, "etcd", program=programs.etcd()).start(), Member(work, "follower").start()
+    archive = Archive(work, etcd)
+    etcd.put("key", "first")
+    etcd.ctl("snapshot", "save", work / "old.db")
+    with archive.start():
+        replicator = archive.spawn("replicate", f"--from-archive={archive.url}", f"--to={follower.url}")
+        archive.put("key", "discarded")
+        wait_for("the copy", lambda: copied(follower, "key") == "discarded")
+    etcd.kill()
+    shutil.rmtree(etcd.data)
+    identity = f"--name={etcd.name}", f"--initial-advertise-peer-urls={etcd.peer_url}", f"--initial-cluster={etcd.initial_cluster}"
+    bump = "--bump-revision=1000", "--mark-compacted"
+    run(programs.etcd("etcdutl"), "snapshot", "restore", work / "old.db", f"--data-dir={etcd.data}", *identity, *bump)
+    etcd.start()
+    with archive.start():
+        archive.put("key", "second")
+    assert replicator.wait() != 0 and "restored or replaced" in replicator.log()
+    assert copied(follower, "key") == "discarded"
+    rollback = "rollback", "--prefix=key", f"--from-archive={archive.url}", archive.key_flag, "--to-rev=3", "--yes"
+    generation = etcd.ctl(*rollback, code=128).stderr.split()[-1]
+    archive.url = generation
+    assert archive.restore("--to-rev=3")[0].get("key") == "discarded"
