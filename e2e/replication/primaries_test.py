@@ -145,6 +145,20 @@ def test_the_old_primary_is_demoted_although_the_new_one_has_moved_on(pair, work
     assert replicator.wait() == 0 and role(pair.source) == "demoted"
 
 
+@pytest.mark.parametrize("kind", ["fairlead", "etcd"])
+def test_an_empty_source_does_not_end_the_wait_for_the_old_primary(work, kind):
+    pair = start_pair(work, program=programs.etcd() if kind == "etcd" else programs.FAIRLEAD)
+    replicator, member = pair.replicate(), pair.source[0]
+    member.kill()
+    pair.target.ctl("promote", "--force")
+    member.spawn(f"--data-dir={work}/unmounted")
+    replicator.wait_for_log("the former primary is not demoted yet")
+    member.kill()
+    member.spawn()
+    assert replicator.wait() == 0
+    member.ctl("put", "key", "rejected", code=1)
+
+
 def test_a_switchover_through_the_grpc_proxy_does_not_claim_a_fence(pair, work):
     address = f"127.0.0.1:{free_port()}"
     flags = f"--endpoints={pair.source[0].address}", f"--listen-addr={address}", f"--advertise-client-url={address}"

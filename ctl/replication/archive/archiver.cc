@@ -355,6 +355,8 @@ void Archiver::publish(const Contents& contents) {
   const Inventory& inventory = contents.inventory;
   std::vector<uint64_t> others = inventory.current_timelines(session_.unix_ms());
   std::erase_if(others, [&](uint64_t id) { return id == timeline_ || inventory.last_revision(timeline_) == 0; });
+  if (inventory.has_ended(timeline_, session_.unix_ms()))  // The archiver is still on the cluster that was replaced.
+    std::erase_if(others, [&](uint64_t id) { return inventory.is_ancestor(timeline_, id); });
   Report report{.other_histories = std::ssize(others)};
   for (const Generation& g : contents.archive.generations) {
     report.bytes += g.bytes();

@@ -57,27 +57,36 @@ Status Replicator::run() {
   return retry_for(env_, INT64_MAX, [this] { return run_once(); });
 }
 
+// Returns whether the source was demoted. Fails, so that it is called again, while the former primary can still return.
+Result<bool> Replicator::fence_after_forced_promotion() {
+  const std::optional<state::Branch> next = forced_successor(followed_, target());
+  if (!next) return false;
+  RETURN_IF_ERROR(read_source());
+  const bool is_same = timeline_of(source_status_) == followed_;
+  if (is_same) RETURN_IF_ERROR(demote_source());
+  const bool has_followed = std::ranges::count(ancestry_of(source_status_), next->id, &state::Branch::id) > 0;
+  if (is_same ? source_status_.revision() < next->branch_revision
+              : source_status_.role() == ClusterStatus::PRIMARY && !has_followed)
+    return unavailable(
+        "warning: the source has restarted empty or was restored, so the former primary is not demoted yet. Keep "
+        "clients away from the source, and stop it or make it a standby");
+  return is_same;
+}
+
 Status Replicator::run_once() {
   RETURN_IF_ERROR(target_.refresh());
   // The promoted target may have been switched over or restored since, and the source must still be demoted.
-  if (forced_successor(followed_, target())) {
-    RETURN_IF_ERROR(read_source());
-    if (timeline_of(source_status_) == followed_) {
-      RETURN_IF_ERROR(demote_source());
-      env_.log("the target was promoted; replication has finished");
-      return {};
+  ASSIGN_OR_RETURN(bool fenced, fence_after_forced_promotion());
+  if (!fenced) {
+    RETURN_IF_ERROR(wait_for_other_replicator());
+    if (followed_ == 0 || target().role() == ClusterStatus::STANDBY || target().timelines_size() <= 1) {
+      RETURN_IF_ERROR(read_source());
+      if (PLANTED(kRestartDemotes)) RETURN_IF_ERROR(demote_source());
+      RETURN_IF_ERROR(check_not_promoted());
+      return attach_and_copy(false);
     }
-  }
-  RETURN_IF_ERROR(wait_for_other_replicator());
-  if (followed_ == 0 || target().role() == ClusterStatus::STANDBY || target().timelines_size() <= 1) {
-    RETURN_IF_ERROR(read_source());
-    if (PLANTED(kRestartDemotes)) RETURN_IF_ERROR(demote_source());
-    RETURN_IF_ERROR(check_not_promoted());
-    return attach_and_copy(false);
-  }
-  if (forced_successor(followed_, target())) {
-    RETURN_IF_ERROR(read_source());
-    RETURN_IF_ERROR(timeline_of(source_status_) == followed_ ? demote_source() : check_not_promoted());
+    ASSIGN_OR_RETURN(fenced, fence_after_forced_promotion());
+    if (!fenced && forced_successor(followed_, target())) RETURN_IF_ERROR(check_not_promoted());
   }
   env_.log(is_drill(target()) ? "the target was promoted for a drill; replication has finished"
                               : "the target was promoted; replication has finished");

@@ -40,6 +40,7 @@ class Replicator {
 
  private:
   Status run_once();
+  Result<bool> fence_after_forced_promotion();
   Status wait_for_other_replicator();
   Status read_source();
   Status demote_source();
