@@ -156,6 +156,9 @@ Result<std::vector<Stage>> latest(const Inventory& inventory, const Request& req
                               ". Pass the URL of the backup that you want");
     add_warning(stage, earlier);
   }
+  for (const size_t i : stage.generations)
+    if (inventory.was_reverted(inventory.items[i]))
+      add_warning(stage, "the cluster was restored or replaced after " + inventory.items[i].url);
   return std::vector{stage};
 }
 

@@ -129,6 +129,8 @@ TEST_F(History, APointFromBeforeARestoreOfEtcdIsNotUsedSilently) {
   EXPECT_NE(choice({.time_ms = 15'000}), "refused");
   EXPECT_NE(warning_.find("may have discarded"), std::string::npos);
   EXPECT_EQ(choice({.revision = 10}), "item1");
+  EXPECT_EQ(choice(), "item1");
+  EXPECT_NE(warning_.find("replaced after item0"), std::string::npos);
   EXPECT_EQ(lines_to_retain(inventory_, false, kNowMs).back().latest, 0u);
 }
 
