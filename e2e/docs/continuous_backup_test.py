@@ -51,7 +51,6 @@ def follow_the_archive(reader, store):
     reader.put("followed", "1")
     admin.run("west=https://10.0.2.10:2379")
     admin.retry("[ $(ETCDCTL_ENDPOINTS=$west fairleadctl get followed --consistency s --print-value-only) = 1 ]")
-    admin.run(STANDBY["drill-disable"])
     admin.run(STANDBY["drill-promote"])
 
 

@@ -19,7 +19,7 @@ def test_kube_apiserver_moves_without_a_restart_or_a_new_list(work, pki):
         work / "apiserver.log",
         programs.go_program("kubernetes", "kube-apiserver"),
         f"--etcd-servers=http://{balancer.address}",
-        "--etcd-compaction-interval=10s",
+        "--etcd-compaction-interval=0",  # After a compaction, any reconnection makes the watches of unchanged resources list again.
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
         f"--secure-port={port}",
