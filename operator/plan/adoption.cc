@@ -1,4 +1,4 @@
-// Adopts the members of an earlier FairleadCluster with this name that was deleted with --cascade=orphan (rule 37).
+// Adopts the members of an earlier FairleadCluster with this name that was deleted with --cascade=orphan (rule AdoptPredecessor).
 //
 // The first journal comes from their objects, so that missing pods can start. Every member counts as started, and is
 // therefore never granted initial-cluster-state=new. No member is added or removed until a quorum has confirmed the
@@ -95,13 +95,14 @@ bool handle_predecessor(Round& r) {
   if (const std::string object = leftover(r, !orphans.empty()); !object.empty()) {
     r.block("", "PredecessorExists",
             object + " belongs to an earlier cluster with this name; waiting for its deletion before starting members",
-            {37}, false);
+            {rule::kAdoptPredecessor}, false);
     return true;
   }
   if (orphans.empty()) return false;
   const auto refuse = [&r](const std::string& member, const std::string& why) {
     r.block(member, "AdoptionBlocked",
-            "the FairleadCluster was recreated, but cannot adopt its earlier members: " + why, {15, 37}, true);
+            "the FairleadCluster was recreated, but cannot adopt its earlier members: " + why,
+            {rule::kCheckOwnership, rule::kAdoptPredecessor}, true);
     return true;
   };
   std::vector<JournalMember> members;
@@ -123,13 +124,16 @@ bool handle_predecessor(Round& r) {
                           " members were found; delete the FairleadMembers of removed members");
   Journal journal = adopted_journal(r, orphans[0].cluster_uid, std::move(members));
   journal.former = std::move(former);
-  r.write(std::move(journal), "Adopted", "adopting the orphaned members of an earlier cluster", {6, 37});
+  r.write(std::move(journal), "Adopted", "adopting the orphaned members of an earlier cluster",
+          {rule::kNewOnlyOnce, rule::kAdoptPredecessor});
   return true;
 }
 
 void adopt_orphans(Round& r) {
   for (const Orphan& orphan : r.o.orphans)
-    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "adopting an object of an earlier cluster", {15, 37});
+    if (!r.acted())
+      r.act(Adopt{ref(orphan)}, "Adopted", "adopting an object of an earlier cluster",
+            {rule::kCheckOwnership, rule::kAdoptPredecessor});
 }
 
 void confirm_adoption(Round& r) {
@@ -160,7 +164,8 @@ void confirm_adoption(Round& r) {
     next.members.push_back({l.name, kLostUid, kLostUid, l.id, true, true, {}});
   }
   if (next.members.empty()) return;
-  r.write(std::move(next), "ClusterFormed", "a quorum of the adopted members confirmed the member list", {7, 10, 37});
+  r.write(std::move(next), "ClusterFormed", "a quorum of the adopted members confirmed the member list",
+          {rule::kOneClusterId, rule::kIdentityById, rule::kAdoptPredecessor});
 }
 
 }  // namespace fairlead::plan

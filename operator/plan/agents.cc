@@ -101,7 +101,8 @@ void reconcile_agents(Round& r) {
     const bool keep =
         &agent == find_agent(r.o, agent.task) && needs_agent(r.o, agent.task) && !must_restart(r.o, agent);
     if (keep || agent.pod.terminating) continue;
-    r.act(DeleteAgent{ref(agent.pod)}, "AgentStopped", "the pod has ended, is outdated or is no longer needed", {15});
+    r.act(DeleteAgent{ref(agent.pod)}, "AgentStopped", "the pod has ended, is outdated or is no longer needed",
+          {rule::kCheckOwnership});
     if (r.acted()) return;
   }
   for (const Task task : {Task::kFence, Task::kReplicate, Task::kArchive}) {
@@ -109,7 +110,8 @@ void reconcile_agents(Round& r) {
     std::string others = r.cluster.uid;  // The name must differ from that of a pod on an unreachable node.
     for (const Agent& agent : r.o.agents) others += agent.pod.uid;
     r.act(CreateAgent{child_name(r.cluster.name, task_name(task), others), task}, "AgentStarted",
-          std::string("starting the ") + task_name(task) + " pod", {16, 19});
+          std::string("starting the ") + task_name(task) + " pod",
+          {rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
     if (r.acted()) return;
   }
 }

@@ -8,7 +8,7 @@ namespace {
 void record_credential(Round& r, const std::string& version, const char* reason, const char* text) {
   Journal next = r.journal;
   next.credential = version;
-  r.write(std::move(next), reason, text, {19});
+  r.write(std::move(next), reason, text, {rule::kIntentBeforeEffect});
 }
 
 }  // namespace
@@ -23,13 +23,13 @@ void reconcile_auth(Round& r) {
       record_credential(r, kNoCredentialYet, "AuthPlanned", "spec.auth applies again after a promotion");
     return;
   }
-  if (!auth.error.empty()) return r.block("", "RootSecretUnusable", auth.error, {20}, true);
+  if (!auth.error.empty()) return r.block("", "RootSecretUnusable", auth.error, {rule::kSpecIsLatched}, true);
   const std::string via = any_voter(r);
   if (!auth.answered || via.empty()) return;  // Other steps report unhealthy members.
   if (!auth.wanted) {
     if (auth.enabled) {
       return r.act(DisableAuth{r.cluster.name, via}, "AuthDisabled",
-                   "disabling authentication because spec.auth was removed", {18});
+                   "disabling authentication because spec.auth was removed", {rule::kChangeOnPurpose});
     }
     return record_credential(r, "", "AuthEnded", "authentication is disabled");
   }
@@ -39,14 +39,15 @@ void reconcile_auth(Round& r) {
     return r.block(
         "", "AuthWaitsForTLS",
         "waiting for all members to serve HTTPS, because the operator authenticates as root with a client certificate",
-        {36}, false);
+        {rule::kBothProtocolsFirst}, false);
   }
   if (r.journal.credential.empty()) {
     return record_credential(r, kNoCredentialYet, "AuthPlanned", "the operator now manages authentication");
   }
   if (!auth.enabled || !auth.accepted) {
     return r.act(EnableAuth{r.cluster.name, via}, "AuthEnabled",
-                 "enabling authentication with the root password from the Secret", {18, 19});
+                 "enabling authentication with the root password from the Secret",
+                 {rule::kChangeOnPurpose, rule::kIntentBeforeEffect});
   }
   record_credential(r, auth.credential, "RootPasswordSet", "the root password matches the Secret");
 }

@@ -28,9 +28,10 @@ bool finds_no_data(const Observed& o, const Pod& pod) {
 void retry(Round& r, const RestoreRequest& q) {
   const TimeMs due = q.finished_ms + kRestoreRetryMs;
   if (r.o.now_ms >= due)
-    return r.act(DeleteRestore{ref(q)}, "RestoreRetried", "deleting the failed FairleadRestore to retry it", {19});
-  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed and will be retried: " + q.state.message, {30},
-          true);
+    return r.act(DeleteRestore{ref(q)}, "RestoreRetried", "deleting the failed FairleadRestore to retry it",
+                 {rule::kIntentBeforeEffect});
+  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed and will be retried: " + q.state.message,
+          {rule::kValidateBeforeRestore}, true);
   r.wake_at(due);
 }
 
@@ -57,7 +58,8 @@ bool reconcile_automatic_restore(Round& r) {
   for (const RestoreRequest& q : r.o.restores) {
     const bool carried_out = r.journal.last_restore && r.journal.last_restore->uid == q.uid;
     if (q.automatic && q.name != wanted && !carried_out) {
-      r.act(DeleteRestore{ref(q)}, "Cleanup", "the FairleadRestore is no longer needed", {20, 27});
+      r.act(DeleteRestore{ref(q)}, "Cleanup", "the FairleadRestore is no longer needed",
+            {rule::kSpecIsLatched, rule::kNoSilentRecovery});
       if (r.acted() || q.finished_ms == 0) return false;
     }
     if (q.automatic && q.name == wanted) own = &q;
@@ -71,15 +73,16 @@ bool reconcile_automatic_restore(Round& r) {
       r.block("", "EarlierDataUnusable",
               "spec.backup.store has no backup, but FairleadBackup " + r.o.earlier.backup +
                   " exists: correct spec.backup.store, or delete the FairleadBackups to start without data",
-              {38}, true);
+              {rule::kEarlierDataIsReported}, true);
     }
   } else if (own != nullptr) {
     retry(r, *own);
   } else if (r.journal.members.empty()) {
-    r.act(CreateRestore{wanted}, "BootstrapPlanned", "bootstrapping the first member from a snapshot", {19, 30});
+    r.act(CreateRestore{wanted}, "BootstrapPlanned", "bootstrapping the first member from a snapshot",
+          {rule::kIntentBeforeEffect, rule::kValidateBeforeRestore});
   } else {
     r.act(CreateRestore{wanted}, "TotalLoss", "all members have lost their data; restoring the newest valid backup",
-          {27, 30});
+          {rule::kNoSilentRecovery, rule::kValidateBeforeRestore});
   }
   return !r.acted();
 }
@@ -93,7 +96,7 @@ void await_first_restore(Round& r) {
     next.secrets = wanted.peers != Transport::kPlain;
     next.target = std::move(wanted);
     return r.write(std::move(next), "SpecCorrected", "applying the changed spec before creating the first member",
-                   {20});
+                   {rule::kSpecIsLatched});
   }
   restore(r);
   if (!r.acted() && !r.journal.restore && required_restore(r).empty())

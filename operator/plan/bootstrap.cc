@@ -14,7 +14,7 @@ void journal_lost(Round& r, const std::string& what) {
           what +
               " belongs to this cluster, but status.intent, which records the members, is missing; bootstrapping again "
               "could form a second cluster",
-          {6, 13}, true);
+          {rule::kNewOnlyOnce, rule::kLiveReads}, true);
 }
 
 // Returns an empty list if too many of the random names are in use.
@@ -62,7 +62,7 @@ void rebootstrap(Round& r) {
   r.act(WriteJournal{ref(r.cluster), std::move(next), std::move(pods)}, "BootstrapPlanned",
         "the cluster of " + format_count(initial, "member") + " never formed; bootstrapping again with " +
             std::to_string(replicas),
-        {5, 20, 23});
+        {rule::kNamesNeverReused, rule::kSpecIsLatched, rule::kResizeIsReversible});
 }
 
 }  // namespace
@@ -104,14 +104,17 @@ void begin_journal(Round& r) {
   journal.secrets = journal.target.peers != Transport::kPlain;
   if (r.cluster.begins_with_restore || (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
     return r.write(std::move(journal), "BootstrapPlanned",
-                   "recording the members' settings in the status before looking for data to restore", {19, 20});
+                   "recording the members' settings in the status before looking for data to restore",
+                   {rule::kIntentBeforeEffect, rule::kSpecIsLatched});
   }
   begin_empty(r, std::move(journal), "recording the cluster token and " + format_count(replicas, "initial member"));
 }
 
 void begin_empty(Round& r, Journal journal, const std::string& text) {
   journal.members = new_members(r, journal.target.replicas);
-  if (!journal.members.empty()) r.write(std::move(journal), "BootstrapPlanned", text, {5, 16, 19, 20});
+  if (!journal.members.empty())
+    r.write(std::move(journal), "BootstrapPlanned", text,
+            {rule::kNamesNeverReused, rule::kRecordNamesFirst, rule::kIntentBeforeEffect, rule::kSpecIsLatched});
 }
 
 void update_target(Round& r) {
@@ -128,20 +131,20 @@ void update_target(Round& r) {
     return r.write(std::move(next), corrected ? "SpecCorrected" : "SpecChanged",
                    corrected ? "applying the corrected spec, because no member could run with the previous one"
                              : "starting a rolling update to the changed image or settings",
-                   {18, 20});
+                   {rule::kChangeOnPurpose, rule::kSpecIsLatched});
   }
   if (replicas == 0 && runs_outside(r.journal)) {
     return r.block("", "TakeoverBlocked",
                    "cannot scale to 0 while taking over an external cluster, because it would lose quorum: revert "
                    "spec.replicas or delete the FairleadCluster",
-                   {3, 18}, true);
+                   {rule::kQuorumBeforeRemoval, rule::kChangeOnPurpose}, true);
   }
   if (replicas != r.journal.target.replicas) {
     next.target.replicas = replicas;
     return r.write(
         std::move(next), replicas == 0 ? "ScaledToZero" : "SizeChanged",
         "spec.replicas changed from " + std::to_string(r.journal.target.replicas) + " to " + std::to_string(replicas),
-        {18, 20, 23});
+        {rule::kChangeOnPurpose, rule::kSpecIsLatched, rule::kResizeIsReversible});
   }
   if (!r.journal.cluster_id && replicas != 0 && r.journal.operations == 0 && r.journal.founding_uid.empty())
     rebootstrap(r);
@@ -160,7 +163,8 @@ void record_started(Round& r) {
     next.members[i].started = true;
     if (heard && !m.id) next.members[i].id = e->member_id;
     return r.write(std::move(next), "MemberStarted",
-                   m.name + " has started; after a restart it will rejoin the cluster, not bootstrap one", {6, 10});
+                   m.name + " has started; after a restart it will rejoin the cluster, not bootstrap one",
+                   {rule::kNewOnlyOnce, rule::kIdentityById});
   }
 }
 
@@ -180,7 +184,8 @@ void record_cluster(Round& r) {
     m.id = listed->id;
   }
   next.cluster_id = id;
-  r.write(std::move(next), "ClusterFormed", "a quorum confirmed the initial member list", {6, 7, 10});
+  r.write(std::move(next), "ClusterFormed", "a quorum confirmed the initial member list",
+          {rule::kNewOnlyOnce, rule::kOneClusterId, rule::kIdentityById});
 }
 
 }  // namespace fairlead::plan

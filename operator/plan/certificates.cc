@@ -21,11 +21,12 @@ bool usable(Round& r, const std::string& name, const OwnedObject& secret) {
   if (secret.owner_uid != r.cluster.uid) {
     r.block("", "SecretForeign",
             "Secret " + name + " already exists and is not owned by this cluster; rename the Secret or the cluster",
-            {15}, true);
+            {rule::kCheckOwnership}, true);
     return false;
   }
   if (secret.terminating) {
-    r.block("", "ObjectTerminating", "Secret " + name + " is being deleted and will be recreated", {17}, false);
+    r.block("", "ObjectTerminating", "Secret " + name + " is being deleted and will be recreated",
+            {rule::kTerminatingIsNotGone}, false);
     return false;
   }
   return true;
@@ -35,7 +36,7 @@ bool usable(Round& r, const std::string& name, const OwnedObject& secret) {
 void record_secrets(Round& r, bool there, const char* text) {
   Journal next = r.journal;
   next.secrets = there;
-  r.write(std::move(next), there ? "TLSBegins" : "TLSEnded", text, {19});
+  r.write(std::move(next), there ? "TLSBegins" : "TLSEnded", text, {rule::kIntentBeforeEffect});
 }
 
 // Deletes the Secrets when no pod mounts them.
@@ -52,7 +53,7 @@ void drop_certificates(Round& r) {
   for (const auto& [name, secret] : all) {
     if (secret.uid.empty() || secret.owner_uid != r.cluster.uid || secret.terminating) continue;
     return r.act(DeleteSecret{ref(name, secret)}, "CertificatesDeleted", "deleting the Secret because TLS is disabled",
-                 {15});
+                 {rule::kCheckOwnership});
   }
   record_secrets(r, false, "all certificate Secrets are deleted");
 }
@@ -82,7 +83,7 @@ void complete_trust(Round& r, const std::string& name) {
   const Certificates& c = r.o.certificates;
   if (c.members.uid.empty()) {
     return r.act(ApplyCertificates{ref(name, c.members), c.authorities, true}, "CertificatesIssued",
-                 "creating the Secret with the member certificate", {19});
+                 "creating the Secret with the member certificate", {rule::kIntentBeforeEffect});
   }
   std::vector<std::string> ids = trusted_ids(c);
   for (const std::string& id : c.authorities) {
@@ -90,7 +91,7 @@ void complete_trust(Round& r, const std::string& name) {
   }
   if (ids.size() == c.trusted.size()) return;
   r.act(ApplyCertificates{ref(name, c.members), std::move(ids), false}, "AuthorityTrusted",
-        "adding the new CA to the trust bundle of members and clients", {35});
+        "adding the new CA to the trust bundle of members and clients", {rule::kTrustBeforeUse});
 }
 
 void renew(Round& r, const std::string& name) {
@@ -99,14 +100,14 @@ void renew(Round& r, const std::string& name) {
     const TimeMs from = known_from(c);
     if (r.o.now_ms < from) return r.wake_at(from);
     return r.act(ApplyCertificates{ref(name, c.members), trusted_ids(c), true}, "CertificatesRenewed",
-                 "renewing the certificate; members reload it without a restart", {35});
+                 "renewing the certificate; members reload it without a restart", {rule::kTrustBeforeUse});
   }
   r.wake_at(c.due_ms);
   if (c.authorities.size() == c.trusted.size()) return;
   const TimeMs until = c.in_use_since_ms + c.overlap_ms;
   if (r.o.now_ms < until) return r.wake_at(until);
   r.act(ApplyCertificates{ref(name, c.members), c.authorities, false}, "AuthorityForgotten",
-        "removing the old CA, whose certificates are no longer in use", {35});
+        "removing the old CA, whose certificates are no longer in use", {rule::kTrustBeforeUse});
 }
 
 }  // namespace
@@ -121,16 +122,16 @@ void reconcile_certificates(Round& r) {
   if (c.request_outdated) {
     if (!usable(r, members, c.request)) return;
     return r.act(RequestCertificate{ref(members, c.request)}, "CertificateRequested",
-                 "requesting a certificate from cert-manager", {19});
+                 "requesting a certificate from cert-manager", {rule::kIntentBeforeEffect});
   }
-  if (!c.error.empty()) return r.block("", "CertificateUnusable", c.error, {20}, !c.pending);
+  if (!c.error.empty()) return r.block("", "CertificateUnusable", c.error, {rule::kSpecIsLatched}, !c.pending);
   if (c.generates_ca) {
     if (!usable(r, authority, c.ca_secret)) return;
     const Request* rotation = pending_rotation(r.o);
     const bool asked = rotation != nullptr && c.requested_by != rotation->uid;
     if (c.ca_secret.uid.empty() || r.o.now_ms >= c.ca_rotation_ms || asked) {
       return r.act(CreateCA{ref(authority, c.ca_secret), rotation != nullptr ? rotation->uid : ""}, "AuthorityMade",
-                   "generating a new CA for the cluster", {19});
+                   "generating a new CA for the cluster", {rule::kIntentBeforeEffect});
     }
     r.wake_at(c.ca_rotation_ms);
   }
@@ -138,7 +139,7 @@ void reconcile_certificates(Round& r) {
   if (r.acted()) return;
   if (c.clients_up_to_date) return renew(r, members);
   r.act(ApplyClientCertificates{ref(clients, c.clients)}, "ClientCertificates", "writing the TLS Secret for clients",
-        {19, 35});
+        {rule::kIntentBeforeEffect, rule::kTrustBeforeUse});
 }
 
 }  // namespace fairlead::plan

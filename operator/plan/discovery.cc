@@ -18,21 +18,23 @@ bool registry_serves(Round& r) {
   const std::optional<RegistryCluster>& registry = r.o.registry_cluster;
   const std::string name = registry_name(r.cluster.name);
   if (!registry) {
-    r.act(CreateRegistry{name}, "DiscoveryStarted", "creating the embedded discovery service", {6, 19});
+    r.act(CreateRegistry{name}, "DiscoveryStarted", "creating the embedded discovery service",
+          {rule::kNewOnlyOnce, rule::kIntentBeforeEffect});
     return false;
   }
   if (registry->owner_uid != r.cluster.uid) {
     r.block("", "RegistryForeign",
-            "FairleadCluster " + name + " already exists and is not owned by this cluster; rename one of them", {15},
-            true);
+            "FairleadCluster " + name + " already exists and is not owned by this cluster; rename one of them",
+            {rule::kCheckOwnership}, true);
   } else if (registry->terminating) {
-    r.block("", "ObjectTerminating", name + " is being deleted and will be recreated", {17}, false);
+    r.block("", "ObjectTerminating", name + " is being deleted and will be recreated", {rule::kTerminatingIsNotGone},
+            false);
   } else if (!registry->ready && !registry->as_wanted) {
     r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryCorrected",
-          "recreating the discovery service, which is not ready and has an outdated spec", {20});
+          "recreating the discovery service, which is not ready and has an outdated spec", {rule::kSpecIsLatched});
   } else if (!registry->ready) {
-    r.block("", "DiscoveryStarting", "the initial members start when FairleadCluster " + name + " is ready", {6},
-            false);
+    r.block("", "DiscoveryStarting", "the initial members start when FairleadCluster " + name + " is ready",
+            {rule::kNewOnlyOnce}, false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else {
     return true;
@@ -49,16 +51,19 @@ void check_url(Round& r) {
     r.block("", "DiscoveryFull",
             registry.error + " at " + field + ": " +
                 (any_member_started(r.journal) ? "recreate the FairleadCluster with a new URL" : remedy),
-            {5, 6}, true);
+            {rule::kNamesNeverReused, rule::kNewOnlyOnce}, true);
   } else if (!registry.answered) {
-    r.block("", "DiscoveryUnreachable", field + " cannot be read: " + registry.error, {14}, false);
+    r.block("", "DiscoveryUnreachable", field + " cannot be read: " + registry.error, {rule::kUnknownIsNotHealthy},
+            false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else if (registry.size == 0) {
     r.block("", "DiscoverySizeNotFound",
-            field + " has no _config/size; its token may be mistyped or expired: " + remedy, {6, 20}, true);
+            field + " has no _config/size; its token may be mistyped or expired: " + remedy,
+            {rule::kNewOnlyOnce, rule::kSpecIsLatched}, true);
   } else if (registry.size != static_cast<int>(r.journal.members.size())) {
     r.block("", "DiscoverySizeDiffers",
-            field + " is for a cluster of " + format_count(registry.size, "member") + ": " + remedy, {5, 20}, true);
+            field + " is for a cluster of " + format_count(registry.size, "member") + ": " + remedy,
+            {rule::kNamesNeverReused, rule::kSpecIsLatched}, true);
   }
 }
 
@@ -77,7 +82,8 @@ void prepare_registry(Round& r) {
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
   if (r.o.registry.error.starts_with(kDiscoveryAccessDenied)) {
-    return r.block("", "DiscoveryRefused", r.o.registry.error, {14, 20}, true);
+    return r.block("", "DiscoveryRefused", r.o.registry.error, {rule::kUnknownIsNotHealthy, rule::kSpecIsLatched},
+                   true);
   }
   if (is_discovery_url(bootstrap.token)) return check_url(r);
   if (bootstrap.endpoints.empty() && !registry_serves(r)) return;
@@ -85,16 +91,17 @@ void prepare_registry(Round& r) {
   const Registry& registry = r.o.registry;
   if (!registry.answered) {
     r.block("", "DiscoveryUnreachable", "cannot read the cluster size from the discovery service: " + registry.error,
-            {14}, false);
+            {rule::kUnknownIsNotHealthy}, false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else if (registry.size == 0) {
     r.act(PrepareRegistry{r.cluster.name, registry_token(r.journal), size}, "DiscoveryPrepared",
-          "configuring the discovery token for " + format_count(size, "member"), {5, 6, 19});
+          "configuring the discovery token for " + format_count(size, "member"),
+          {rule::kNamesNeverReused, rule::kNewOnlyOnce, rule::kIntentBeforeEffect});
   } else if (registry.size != size) {
     r.block("", "DiscoverySizeDiffers",
             "the token in spec.bootstrap.discovery is for a cluster of " + format_count(registry.size, "member") +
                 ", but this cluster starts with " + std::to_string(size) + ": use another token",
-            {5, 20}, true);
+            {rule::kNamesNeverReused, rule::kSpecIsLatched}, true);
   }
 }
 
@@ -103,9 +110,10 @@ bool delete_registry(Round& r, const char* message) {
   if (!registry || registry->owner_uid != r.cluster.uid) return false;
   const std::string name = registry_name(r.cluster.name);
   if (registry->terminating) {
-    if (r.cluster.terminating) r.block("", "ObjectTerminating", name + " is being deleted", {17}, false);
+    if (r.cluster.terminating)
+      r.block("", "ObjectTerminating", name + " is being deleted", {rule::kTerminatingIsNotGone}, false);
   } else {
-    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryEnded", message, {15});
+    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryEnded", message, {rule::kCheckOwnership});
   }
   return true;
 }

@@ -1,4 +1,4 @@
-// Handles volumes and backups of an earlier FairleadCluster with this name (rule 38). Members restart on retained
+// Handles volumes and backups of an earlier FairleadCluster with this name (rule EarlierDataIsReported). Members restart on retained
 // volumes, which loses no writes. Backups are restored by automatic_restore.cc.
 #include <algorithm>
 #include <set>
@@ -27,7 +27,7 @@ bool resume_on_volumes(Round& r) {
   for (const Volume* v : volumes) {
     if (v->terminating || v->phase == VolumePhase::kPending) {
       r.block("", "PredecessorExists", "PersistentVolumeClaim " + v->name + " is being deleted or is not bound yet",
-              {17}, false);
+              {rule::kTerminatingIsNotGone}, false);
       return true;
     }
     if (v->labels.voters <= 0 || v->phase == VolumePhase::kLost || !v->name.starts_with(volume_name(""))) continue;
@@ -44,7 +44,8 @@ bool resume_on_volumes(Round& r) {
         "remove the label fairlead.io/voters from the PersistentVolumeClaims that should not be reused";
   } else if (count >= quorum(voters)) {
     r.write(adopted_journal(r, *founders.begin(), std::move(members)), "Adopted",
-            "restarting the members of an earlier cluster on their retained volumes", {6, 38});
+            "restarting the members of an earlier cluster on their retained volumes",
+            {rule::kNewOnlyOnce, rule::kEarlierDataIsReported});
   } else if (!released.empty()) {
     obstacle =
         "PersistentVolume " + released +
@@ -57,7 +58,7 @@ bool resume_on_volumes(Round& r) {
             ? "backups may be newer; to restore the newest one, remove the label fairlead.io/cluster from these claims"
             : "restore from this claim with spec.bootstrap.mode Restore, or delete the old claims to start empty";
   }
-  if (!obstacle.empty()) r.block("", "EarlierDataUnusable", obstacle, {38}, true);
+  if (!obstacle.empty()) r.block("", "EarlierDataUnusable", obstacle, {rule::kEarlierDataIsReported}, true);
   return !volumes.empty() || !released.empty();
 }
 

@@ -1,5 +1,5 @@
 // Deletes the objects of a deleted cluster or of removed members, in the order pod, volume, finalizer. Each step waits
-// until the previous object is gone from the API server (rule 9).
+// until the previous object is gone from the API server (rule OrderlyDeparture).
 #include <algorithm>
 #include <vector>
 
@@ -18,12 +18,13 @@ bool is_scratch(const Journal& journal, const std::string& member) {
 // Returns true, and adds an action or a Block, while the volume exists.
 bool finalize_volume(Round& r, const Volume& v, const std::string& member, const char* why) {
   if (v.terminating) {
-    r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted", {9, 17}, false);
+    r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted",
+            {rule::kOrderlyDeparture, rule::kTerminatingIsNotGone}, false);
   } else if (!unprotect(r, v)) {
     r.act(DeleteVolume{ref(v)}, "VolumeDeleted",
           is_scratch(r.journal, member) ? "the volume was created for an abandoned restore or relocation of a member"
                                         : std::string(why) + ", and spec.storage.reclaim is Delete",
-          {9, 15});
+          {rule::kOrderlyDeparture, rule::kCheckOwnership});
   }
   return true;
 }
@@ -31,18 +32,22 @@ bool finalize_volume(Round& r, const Volume& v, const std::string& member, const
 void finalize_member(Round& r, const Member& m, const char* why, bool keep_volume) {
   const Pod* p = find_pod(r.o, m.name);
   if (p != nullptr && p->owner_uid == m.uid && !PLANTED(kOperatorVolumeFirst)) {
-    if (p->terminating) return r.block(m.name, "PodTerminating", "the pod is terminating", {9, 17}, false);
-    return r.act(DeletePod{ref(*p), false}, "PodLeaving", why, {9, 15});
+    if (p->terminating)
+      return r.block(m.name, "PodTerminating", "the pod is terminating",
+                     {rule::kOrderlyDeparture, rule::kTerminatingIsNotGone}, false);
+    return r.act(DeletePod{ref(*p), false}, "PodLeaving", why, {rule::kOrderlyDeparture, rule::kCheckOwnership});
   }
   if (!keep_volume) {
     for (const Volume& v : r.o.volumes) {
       if (v.member_uid == m.uid && finalize_volume(r, v, m.name, why)) return;
     }
   }
-  if (!m.terminating) return r.act(DeleteMember{ref(m)}, "MemberLeaving", why, {9, 15});
+  if (!m.terminating)
+    return r.act(DeleteMember{ref(m)}, "MemberLeaving", why, {rule::kOrderlyDeparture, rule::kCheckOwnership});
   if (!m.has_finalizer) return;
   r.act(ReleaseMember{ref(m), keep_volume}, "MemberLeft",
-        keep_volume ? "the pod is deleted and the volume is retained" : "the pod and the volume are deleted", {9});
+        keep_volume ? "the pod is deleted and the volume is retained" : "the pod and the volume are deleted",
+        {rule::kOrderlyDeparture});
 }
 
 // Volumes of this cluster whose FairleadMember vanished, for example because its finalizer was
@@ -52,7 +57,8 @@ bool stray_volumes(Round& r) {
     if (v.cluster_uid != founding_uid(r.cluster)) continue;
     for (const Pod& p : r.o.pods) {
       if (volume_name(p.name) != v.name) continue;
-      r.block(p.name, "PodTerminating", "a pod without a FairleadMember still uses " + v.name, {9}, false);
+      r.block(p.name, "PodTerminating", "a pod without a FairleadMember still uses " + v.name,
+              {rule::kOrderlyDeparture}, false);
       return true;
     }
     return finalize_volume(r, v, "", "the cluster is being deleted");
@@ -79,10 +85,10 @@ std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
     return Reclaim::kRetain;
   }
   if (!r.o.backup) {
-    r.act(CreateBackup{name, ""}, "FinalBackup", text, {9});
+    r.act(CreateBackup{name, ""}, "FinalBackup", text, {rule::kOrderlyDeparture});
     return r.acted() ? std::nullopt : std::optional(Reclaim::kRetain);
   }
-  r.block("", "FinalBackup", text, {9}, false);
+  r.block("", "FinalBackup", text, {rule::kOrderlyDeparture}, false);
   r.wake_at(r.o.now_ms + kBackupCheckMs);
   return std::nullopt;
 }
@@ -91,9 +97,9 @@ template <typename Delete, typename Object>
 bool drop(Round& r, const std::optional<Object>& object, const std::string& name) {
   if (!object || object->owner_uid != r.cluster.uid) return false;
   if (object->terminating) {
-    r.block("", "ObjectTerminating", name + " is being deleted", {17}, false);
+    r.block("", "ObjectTerminating", name + " is being deleted", {rule::kTerminatingIsNotGone}, false);
   } else {
-    r.act(Delete{ref(name, object)}, "Cleanup", "the cluster is being deleted", {15});
+    r.act(Delete{ref(name, object)}, "Cleanup", "the cluster is being deleted", {rule::kCheckOwnership});
   }
   return true;
 }
@@ -108,17 +114,18 @@ void finalize_cluster(Round& r) {
   if (r.acted()) return;
   for (const Request& q : r.o.requests) {
     if (q.terminating) continue;
-    r.act(DeleteRequest{ref(q)}, "Cleanup", "the cluster is being deleted", {15});
+    r.act(DeleteRequest{ref(q)}, "Cleanup", "the cluster is being deleted", {rule::kCheckOwnership});
     if (r.acted()) return;
   }
   if (r.cluster.orphaned) {
     return r.act(ReleaseCluster{ref(r.cluster)}, "Orphaned",
-                 "deleted with --cascade=orphan; members and data are retained", {9});
+                 "deleted with --cascade=orphan; members and data are retained", {rule::kOrderlyDeparture});
   }
   constexpr TimeMs kRollbackMs = 60'000;
   if (r.o.replication.role == Role::kStandby && r.o.replication.switchover &&
       r.o.now_ms - r.cluster.deleted_ms < kRollbackMs)
-    return r.block("", "SwitchoverPending", "waiting up to a minute for the switchover to roll back", {9}, false);
+    return r.block("", "SwitchoverPending", "waiting up to a minute for the switchover to roll back",
+                   {rule::kOrderlyDeparture}, false);
   if (leave_running_cluster(r)) return;
   const std::optional<Reclaim> reclaim = reclaim_after_final_backup(r);
   if (!reclaim) return;
@@ -127,7 +134,7 @@ void finalize_cluster(Round& r) {
     return r.act(DeleteMember{ref(m)}, "MemberLeaving",
                  reclaim == Reclaim::kDelete ? "the cluster is being deleted, including this member's volume"
                                              : "the cluster is being deleted; this member's volume is retained",
-                 {9, 15});
+                 {rule::kOrderlyDeparture, rule::kCheckOwnership});
   }
   bool members_left = false;
   for (const Member& m : r.o.members) {
@@ -144,9 +151,9 @@ void finalize_cluster(Round& r) {
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;
   if (reclaim != r.cluster.reclaim) {
     return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept",
-                 "retaining the volumes because the final backup could not be taken", {9});
+                 "retaining the volumes because the final backup could not be taken", {rule::kOrderlyDeparture});
   }
-  r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all members are deleted", {9});
+  r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all members are deleted", {rule::kOrderlyDeparture});
 }
 
 // Volumes from before a recovery must be deleted manually.
@@ -157,7 +164,8 @@ void forget_kept_volumes(Round& r) {
   Journal next = r.journal;
   if (next.operation || std::erase_if(next.former, done) == 0) return;
   r.write(std::move(next), "VolumesKept",
-          "the volumes of the replaced members are retained; delete them when they are no longer needed", {9, 27});
+          "the volumes of the replaced members are retained; delete them when they are no longer needed",
+          {rule::kOrderlyDeparture, rule::kNoSilentRecovery});
 }
 
 void forget_scratch_volumes(Round& r) {
@@ -168,7 +176,8 @@ void forget_scratch_volumes(Round& r) {
   if (std::none_of(r.journal.former.begin(), r.journal.former.end(), done)) return;
   Journal next = r.journal;
   std::erase_if(next.former, done);
-  r.write(std::move(next), "RestoreEnded", "cleaned up after an abandoned restore or relocation of a member", {9});
+  r.write(std::move(next), "RestoreEnded", "cleaned up after an abandoned restore or relocation of a member",
+          {rule::kOrderlyDeparture});
 }
 
 void clean_up_former_members(Round& r) {

@@ -1,4 +1,4 @@
-// Carries out one membership change. Each step is repeated until the member list shows its effect (rules 1, 19).
+// Carries out one membership change. Each step is repeated until the member list shows its effect (rules OneChangeAtATime, IntentBeforeEffect).
 #include <algorithm>
 
 #include "base/check.h"
@@ -11,7 +11,8 @@ namespace {
 template <typename Request>
 void ask(Round& r, Request request, std::string reason, std::string text, std::vector<int> rules) {
   if (request.via.empty()) {
-    return r.block("", "NoQuorum", "the operator cannot reach a healthy voting member", {11}, false);
+    return r.block("", "NoQuorum", "the operator cannot reach a healthy voting member", {rule::kCallsGoToVoters},
+                   false);
   }
   r.act(std::move(request), std::move(reason), std::move(text), std::move(rules));
 }
@@ -36,7 +37,7 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
           "", "CleanUpNeeded",
           "the limit of " + std::to_string(next.former.size()) +
               " removed members that still have pods on unreachable nodes is reached; restore or delete those nodes",
-          {9}, true);
+          {rule::kOrderlyDeparture}, true);
     }
     next.former.erase(done);
   }
@@ -50,7 +51,8 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
 // Cancels the addition of a member. This needs a new operation number, because an operation cannot undo its own
 // requests.
 void cancel_addition(Round& r, const std::string& reason, const std::string& text) {
-  begin_operation(r, OperationKind::kRemoveMember, r.journal.operation->member, reason, text, {2, 20, 23});
+  begin_operation(r, OperationKind::kRemoveMember, r.journal.operation->member, reason, text,
+                  {rule::kLearnerFirst, rule::kSpecIsLatched, rule::kResizeIsReversible});
 }
 
 void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
@@ -60,7 +62,7 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
     if (const Pod* pod = own_pod(r.o, m); pod != nullptr && !pod->problem.empty()) text += ": " + pod->problem;
     if (const Volume* v = find_volume(r.o, volume_name(m.name)); v != nullptr && v->phase == VolumePhase::kPending)
       text += "; PersistentVolumeClaim " + v->name + " is not bound";
-    return r.block(m.name, "LearnerStarting", text, {2}, false);
+    return r.block(m.name, "LearnerStarting", text, {rule::kLearnerFirst}, false);
   }
   Index newest;
   for (const Endpoint& other : r.o.endpoints) newest = std::max(newest, other.applied);
@@ -69,7 +71,7 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
     return r.block(
         m.name, "LearnerSyncing",
         "the learner is catching up: entry " + std::to_string(e->applied.value) + " of " + std::to_string(newest.value),
-        {2}, false);
+        {rule::kLearnerFirst}, false);
   }
   const JournalMember* replaced = find_journal_member(r.journal, r.journal.operation->replaces);
   if (const std::string name = next_to_replace(r); !name.empty() && r.journal.operation->replaces.empty()) {
@@ -77,11 +79,12 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
     next.operation->replaces = name;
     const Failure failure = failure_of(r.o, member_of(next, name));
     return r.write(std::move(next), failure.reason, "replacing " + name + " with " + m.name + ": " + failure.text,
-                   {1, 19});
+                   {rule::kOneChangeAtATime, rule::kIntentBeforeEffect});
   }
   const bool replaces = replaced != nullptr && find_listed(r.o, replaced->name, replaced->id) != nullptr;
   ask(r, PromoteLearner{m.name, any_voter(r), listed.id, replaces ? replaced->id : MemberId()}, "MemberPromoted",
-      "promoting the learner, which is in sync with the leader", {1, 2, 12});
+      "promoting the learner, which is in sync with the leader",
+      {rule::kOneChangeAtATime, rule::kLearnerFirst, rule::kVerifyChanges});
 }
 
 // A replacement is still needed while the member that it replaces is briefly unreachable.
@@ -118,7 +121,8 @@ void add_member(Round& r) {
       next.operation =
           Operation{OperationKind::kRemoveMember, op.replaces, reason.empty() ? "Replacing" : reason, 0, ""};
     }
-    return r.write(std::move(next), "MemberAdded", m.name + " is a voter", {1, 12, 19});
+    return r.write(std::move(next), "MemberAdded", m.name + " is a voter",
+                   {rule::kOneChangeAtATime, rule::kVerifyChanges, rule::kIntentBeforeEffect});
   }
   if (op.replaces.empty() && !is_still_needed(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return cancel_addition(
@@ -143,12 +147,14 @@ void add_member(Round& r) {
   if (listed == nullptr && m.id)
     return cancel_addition(r, "LearnerRemoved", "the new member was removed outside of the operator");
   if (listed == nullptr) {
-    return ask(r, AddLearner{m.name, any_voter(r)}, "LearnerAdded", "adding the member as a learner", {1, 2, 11});
+    return ask(r, AddLearner{m.name, any_voter(r)}, "LearnerAdded", "adding the member as a learner",
+               {rule::kOneChangeAtATime, rule::kLearnerFirst, rule::kCallsGoToVoters});
   }
   if (!m.id) {
     Journal next = r.journal;
     member_of(next, m.name).id = listed->id;
-    return r.write(std::move(next), "LearnerListed", m.name + " is now in the member list", {10, 12, 19});
+    return r.write(std::move(next), "LearnerListed", m.name + " is now in the member list",
+                   {rule::kIdentityById, rule::kVerifyChanges, rule::kIntentBeforeEffect});
   }
   promote(r, m, *listed);
 }
@@ -158,22 +164,25 @@ void remove_member(Round& r) {
   const JournalMember& m = *find_journal_member(r.journal, op.member);
   const ListedMember* listed = find_listed(r.o, m.name, m.id);
   if (listed == nullptr || PLANTED(kOperatorBelievesRemoval)) {
-    return forget_member(r, m.name, "MemberRemoved", m.name + " was removed from the cluster", {1, 12, 19});
+    return forget_member(r, m.name, "MemberRemoved", m.name + " was removed from the cluster",
+                         {rule::kOneChangeAtATime, rule::kVerifyChanges, rule::kIntentBeforeEffect});
   }
   if (!listed->learner && !removable(r.o, m)) {
     repair(r);  // Removing a member that has failed in the meantime may restore the quorum.
     if (r.acted()) return;
     return r.block(m.name, "QuorumAtRisk",
-                   "the member will be removed when the remaining members have a healthy quorum", {3}, false);
+                   "the member will be removed when the remaining members have a healthy quorum",
+                   {rule::kQuorumBeforeRemoval}, false);
   }
   if (leader_name(r.o) == m.name && serves(r.o, m) && !PLANTED(kOperatorLeaderNotMoved)) {
     if (const JournalMember* next = next_leader(r.o, m.name); next != nullptr) {
       return ask(r, MoveLeader{next->name, m.name, next->id}, "LeaderMoved",
-                 "transferring leadership before removing " + m.name, {4});
+                 "transferring leadership before removing " + m.name, {rule::kRepairFirst});
     }
   }
   const MemberId id = PLANTED(kOperatorLastOfList) ? r.o.member_list.members.back().id : listed->id;
-  ask(r, RemoveMember{m.name, any_voter(r, m.name), id}, "MemberLeaves", op.reason, {1, 3, 9, 11});
+  ask(r, RemoveMember{m.name, any_voter(r, m.name), id}, "MemberLeaves", op.reason,
+      {rule::kOneChangeAtATime, rule::kQuorumBeforeRemoval, rule::kOrderlyDeparture, rule::kCallsGoToVoters});
 }
 
 }  // namespace
@@ -223,8 +232,8 @@ void continue_operation(Round& r) {
 
 bool members_unexpected(Round& r) {
   if (!r.o.member_list.answered) {
-    r.block("", "NoQuorum", "membership changes are blocked until a quorum confirms the member list", {1, 3, 27},
-            false);
+    r.block("", "NoQuorum", "membership changes are blocked until a quorum confirms the member list",
+            {rule::kOneChangeAtATime, rule::kQuorumBeforeRemoval, rule::kNoSilentRecovery}, false);
     return true;
   }
   if (r.o.write_probe.fence > r.journal.operations && !PLANTED(kOperatorFenceIgnored)) {
@@ -232,7 +241,7 @@ bool members_unexpected(Round& r) {
             "the cluster has applied the operator's membership change number " + std::to_string(r.o.write_probe.fence) +
                 ", but the operator's record (status.intent) ends at " + std::to_string(r.journal.operations) +
                 ": Kubernetes was restored to an older state; membership changes are blocked",
-            {13, 19, 21}, true);
+            {rule::kLiveReads, rule::kIntentBeforeEffect, rule::kFencing}, true);
     return true;
   }
   const auto is_member = [&](const ListedMember& l) {
@@ -245,21 +254,23 @@ bool members_unexpected(Round& r) {
     for (const FormerMember& f : r.journal.former) {
       if (!is_listed_as(r.o, l, f.name, f.id)) continue;
       ask(r, RemoveMember{f.name, any_voter(r), l.id}, "MemberLeaves",
-          "removing a member that joined late, after the operator had canceled adding it", {2, 12, 19});
+          "removing a member that joined late, after the operator had canceled adding it",
+          {rule::kLearnerFirst, rule::kVerifyChanges, rule::kIntentBeforeEffect});
       return true;
     }
     r.block("", "MembershipUnexpected",
             "the cluster has a member that the operator did not add: " +
                 (l.name.empty() ? (l.peer_urls.empty() ? "(unnamed)" : l.peer_urls[0]) : l.name) +
                 "; remove it with fairleadctl, and scale with spec.replicas",
-            {10, 12, 13}, true);
+            {rule::kIdentityById, rule::kVerifyChanges, rule::kLiveReads}, true);
     return true;
   }
   for (const JournalMember& m : r.journal.members) {
     const bool under_way =
         r.journal.operation && (r.journal.operation->member == m.name || r.journal.operation->replaces == m.name);
     if (under_way || find_listed(r.o, m.name, m.id) != nullptr) continue;
-    forget_member(r, m.name, "MemberRemoved", m.name + " was removed outside of the operator", {10, 12, 13});
+    forget_member(r, m.name, "MemberRemoved", m.name + " was removed outside of the operator",
+                  {rule::kIdentityById, rule::kVerifyChanges, rule::kLiveReads});
     return true;
   }
   return false;

@@ -17,7 +17,9 @@ bool record_placed(Round& r) {
     m.placed_by.reset();
     placed = true;
   }
-  if (placed) r.write(std::move(next), "PodsPlaced", "pods run on nodes that spec.scheduling allows", {19});
+  if (placed)
+    r.write(std::move(next), "PodsPlaced", "pods run on nodes that spec.scheduling allows",
+            {rule::kIntentBeforeEffect});
   return placed;
 }
 
@@ -40,12 +42,12 @@ void reconcile_placement(Round& r) {
     if (m.left_behind) {
       return r.write(std::move(next), "LeftBehind",
                      m.name + " fits no node under either the old or the new spec.scheduling; retrying the new one",
-                     {8, 18, 24});
+                     {rule::kRestartIsNoDeparture, rule::kChangeOnPurpose, rule::kRepairCautiously});
     }
     return r.write(std::move(next), "LeftBehind",
                    "the current spec.scheduling leaves no node for " + m.name +
                        "; using the previous settings until the member is replaced",
-                   {8, 18, 24});
+                   {rule::kRestartIsNoDeparture, rule::kChangeOnPurpose, rule::kRepairCautiously});
   }
 }
 

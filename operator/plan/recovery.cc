@@ -1,5 +1,5 @@
 // Recovers from permanent quorum loss by starting a new cluster from one member's data. This happens only if a user
-// requests it and accepts data loss, and the old members cannot regain a quorum (rule 27).
+// requests it and accepts data loss, and the old members cannot regain a quorum (rule NoSilentRecovery).
 #include <tuple>
 
 #include "operator/plan/round.h"
@@ -148,7 +148,7 @@ void recover_quorum(Round& r) {
     return r.write(
         std::move(next), "QuorumRecovery",
         "FairleadOperation " + q.name + " accepts data loss; starting a new cluster with the data of " + q.member,
-        {5, 19, 27});
+        {rule::kNamesNeverReused, rule::kIntentBeforeEffect, rule::kNoSilentRecovery});
   }
 }
 
@@ -160,7 +160,8 @@ void end_recovery(Round& r) {
   }
   Journal next = r.journal;
   next.operation.reset();
-  r.write(std::move(next), "QuorumRecovered", "the new cluster is serving; adding the remaining members", {1, 27});
+  r.write(std::move(next), "QuorumRecovered", "the new cluster is serving; adding the remaining members",
+          {rule::kOneChangeAtATime, rule::kNoSilentRecovery});
 }
 
 }  // namespace fairlead::plan

@@ -1,4 +1,4 @@
-// Replaces failed members one at a time. This step removes the member, and scale() adds a new one (rule 24).
+// Replaces failed members one at a time. This step removes the member, and scale() adds a new one (rule RepairCautiously).
 #include <algorithm>
 #include <set>
 

@@ -87,7 +87,8 @@ void move_leader(Round& r) {
     if (report_request(r.o, q).reason != "LeaderMoving" || leader == nullptr || !serves(r.o, *leader)) continue;
     const JournalMember& m = *find_journal_member(r.journal, q.member);
     return r.act(MoveLeader{m.name, leader->name, m.id}, "LeaderMoved",
-                 "leadership transfer requested by FairleadOperation " + q.name, {4, 11});
+                 "leadership transfer requested by FairleadOperation " + q.name,
+                 {rule::kRepairFirst, rule::kCallsGoToVoters});
   }
 }
 
@@ -102,7 +103,8 @@ void delete_old_requests(Round& r) {
       r.wake_at(until);
       continue;
     }
-    return r.act(DeleteRequest{ref(q)}, "OperationExpired", "spec.ttlSecondsAfterFinished has passed", {15});
+    return r.act(DeleteRequest{ref(q)}, "OperationExpired", "spec.ttlSecondsAfterFinished has passed",
+                 {rule::kCheckOwnership});
   }
 }
 

@@ -1,5 +1,5 @@
 // Runs a FairleadRestore. A Job restores the snapshot to the volume of a new member while the cluster keeps serving, so
-// a failed restore changes nothing (rule 30). After a safety backup, one journal write makes that member the first of a
+// a failed restore changes nothing (rule ValidateBeforeRestore). After a safety backup, one journal write makes that member the first of a
 // new cluster, as in a quorum recovery.
 #include <algorithm>
 
@@ -109,24 +109,28 @@ class Restorer {
     next.restore = Restore{q_.name, q_.uid, {}, {}};
     next.restore->member.name = names[0];
     if (all_data_lost(r_.o)) follow_spec_at_once(r_.cluster, next.target);
-    return write(std::move(next), "PreparingVolume", preparing(), {5, 16, 19});
+    return write(std::move(next), "PreparingVolume", preparing(),
+                 {rule::kNamesNeverReused, rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
   }
 
   TaskState make_volume() {
     const std::string& name = restore_->member.name;
     const Member* record = find_member(r_.o, name);
-    if (record == nullptr) return act(CreateMember{name}, "PreparingVolume", preparing(), {16, 19});
+    if (record == nullptr)
+      return act(CreateMember{name}, "PreparingVolume", preparing(),
+                 {rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
     const Volume* v = find_volume(r_.o, volume_name(name));
     if (record->owner_uid != r_.cluster.uid || (v != nullptr && v->member_uid != record->uid)) {
       return refused("MemberForeign", "a FairleadMember or volume with a different owner already exists for " + name);
     }
     if (v == nullptr) {
-      return act(CreateVolume{volume_name(name), name, record->uid}, "PreparingVolume", preparing(), {16, 19});
+      return act(CreateVolume{volume_name(name), name, record->uid}, "PreparingVolume", preparing(),
+                 {rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
     }
     Journal next = r_.journal;
     next.restore->member.member_uid = record->uid;
     next.restore->member.volume_uid = v->uid;
-    return write(std::move(next), "PreparingVolume", preparing(), {6, 19});
+    return write(std::move(next), "PreparingVolume", preparing(), {rule::kNewOnlyOnce, rule::kIntentBeforeEffect});
   }
 
   TaskState run_job() {
@@ -136,7 +140,8 @@ class Restorer {
     if (job == nullptr) {
       if (q_.source.progress != Progress::kDone) return q_.source;
       const int64_t seen = PLANTED(kOperatorRevisionFalls) ? 0 : highest_revision(r_);
-      return act(CreateRestoreJob{name, q_.name, token(), seen + q_.revision_bump}, "Restoring", text, {30, 31});
+      return act(CreateRestoreJob{name, q_.name, token(), seen + q_.revision_bump}, "Restoring", text,
+                 {rule::kValidateBeforeRestore, rule::kRevisionsOnlyRise});
     }
     const TaskState& result = job->state;
     if (PLANTED(kOperatorRestoresUnchecked)) return record({});
@@ -192,7 +197,8 @@ class Restorer {
   TaskState record(const Snapshot& snapshot) {
     Journal next = r_.journal;
     next.restore->snapshot = snapshot;
-    return write(std::move(next), "SnapshotRestored", "the new volume has " + contents(snapshot), {19, 30, 33});
+    return write(std::move(next), "SnapshotRestored", "the new volume has " + contents(snapshot),
+                 {rule::kIntentBeforeEffect, rule::kValidateBeforeRestore, rule::kRestoreKeepsAccess});
   }
 
   TaskState back_up_and_replace() {
@@ -201,7 +207,7 @@ class Restorer {
     const std::string name = safety_backup_name(r_.cluster.name, *restore_);
     const std::string text = "FairleadBackup " + name + " is saving the current data before the restore";
     const std::optional<TaskState>& backup = r_.o.backup;
-    if (!backup) return act(CreateBackup{name, q_.name}, "SafetyBackup", text, {30});
+    if (!backup) return act(CreateBackup{name, q_.name}, "SafetyBackup", text, {rule::kValidateBeforeRestore});
     if (backup->progress == Progress::kWaiting) return waiting("SafetyBackup", text);
     if (backup->progress == Progress::kDone) return replace();
     return refused("SafetyBackupFailed",
@@ -222,7 +228,9 @@ class Restorer {
     next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
     next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.revision_bump;
     if (!next.credential.empty()) next.credential = kNoCredentialYet;  // The snapshot may have another root password.
-    return write(std::move(next), "ReplacingMembers", replacing(), {5, 19, 30, 31});
+    return write(
+        std::move(next), "ReplacingMembers", replacing(),
+        {rule::kNamesNeverReused, rule::kIntentBeforeEffect, rule::kValidateBeforeRestore, rule::kRevisionsOnlyRise});
   }
 
   std::string replacing() const { return "starting a new cluster with " + contents(*snapshot_); }
@@ -261,7 +269,7 @@ void release_restore_volume(Round& r) {
   add_former_member(next, {next.restore->member.name, MemberId(), false, true});
   next.restore.reset();
   r.write(std::move(next), "RestoreEnded", "FairleadRestore " + r.journal.restore->name + " no longer needs its volume",
-          {9, 19});
+          {rule::kOrderlyDeparture, rule::kIntentBeforeEffect});
 }
 
 }  // namespace
@@ -276,7 +284,8 @@ void delete_restore_jobs(Round& r) {
   for (const Job& job : r.o.jobs) {
     const bool needed = restore && restore->member.name == job.name && !restore->snapshot && !r.cluster.terminating;
     if (!needed && !r.acted())
-      r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the restore Job to release its volumes", {15, 26});
+      r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the restore Job to release its volumes",
+            {rule::kCheckOwnership, rule::kVolumeHasOneUser});
   }
 }
 
@@ -290,7 +299,8 @@ void restore(Round& r) {
   }
   const RestoreReport report = Restorer(r, *turn).step();
   r.report_restore(report);
-  r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.state.message, {30}, false);
+  r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.state.message,
+          {rule::kValidateBeforeRestore}, false);
   r.wake_at(r.o.now_ms + kRestoreCheckMs);
   set_restore_status(r, {Progress::kWaiting, "OtherRestore", "waiting for FairleadRestore " + turn->name}, turn);
 }
@@ -312,7 +322,8 @@ void end_restore(Round& r) {
   if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;
   Journal next = r.journal;
   next.operation.reset();
-  r.write(std::move(next), "Restored", "the new cluster is serving; adding the remaining members", {1});
+  r.write(std::move(next), "Restored", "the new cluster is serving; adding the remaining members",
+          {rule::kOneChangeAtATime});
 }
 
 void record_revision(Round& r) {
@@ -323,7 +334,8 @@ void record_revision(Round& r) {
   Journal next = r.journal;
   next.revision = revision;
   r.write(std::move(next), "RevisionRecorded",
-          "recording the current revision, so that a restore can start above it even if all members are lost", {31});
+          "recording the current revision, so that a restore can start above it even if all members are lost",
+          {rule::kRevisionsOnlyRise});
 }
 
 }  // namespace fairlead::plan

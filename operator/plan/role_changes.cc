@@ -1,7 +1,7 @@
 // Handles the FairleadOperations that change a cluster's replication role. A Job runs each of them.
 //
 // An operation names the timeline that it applies to, and every promotion starts a new one. So neither an operation that
-// is created again nor a delayed Job can promote a cluster twice (rule 40).
+// is created again nor a delayed Job can promote a cluster twice (rule TasksRunOnce).
 #include <algorithm>
 
 #include "operator/plan/round.h"
@@ -100,7 +100,8 @@ void change_role(Round& r) {
   for (const Request& q : r.o.requests) {
     const Job* job = role_job(r.o, q);
     if (q.finished_ms != 0 && job != nullptr)
-      return r.act(DeleteJob{ref(*job)}, "Cleanup", "FairleadOperation " + q.name + " has finished", {15});
+      return r.act(DeleteJob{ref(*job)}, "Cleanup", "FairleadOperation " + q.name + " has finished",
+                   {rule::kCheckOwnership});
   }
   for (const Request& q : r.o.requests) {
     if (!is_pending_role_change(r.o, q)) continue;
@@ -110,8 +111,10 @@ void change_role(Round& r) {
     Journal next = r.journal;
     if (q.kind == RequestKind::kPromote) next.lost_timeline = r.cluster.source == SourceKind::kCluster ? q.timeline : 0;
     if (next != r.journal)
-      return r.write(std::move(next), state.reason, "recording whether the source must be demoted", {19});
-    return r.act(CreateRoleJob{ref(q)}, state.reason, "starting the Job of FairleadOperation " + q.name, {19, 40});
+      return r.write(std::move(next), state.reason, "recording whether the source must be demoted",
+                     {rule::kIntentBeforeEffect});
+    return r.act(CreateRoleJob{ref(q)}, state.reason, "starting the Job of FairleadOperation " + q.name,
+                 {rule::kIntentBeforeEffect, rule::kTasksRunOnce});
   }
 }
 

@@ -40,17 +40,19 @@ void roll(Round& r) {
     if (is_ready(r, other) ? serves(r.o, other) : other.name == m->name) continue;
     if (PLANTED(kOperatorRollsTogether)) continue;
     return r.block("", "RollingUpdate",
-                   "the pod of " + m->name + " will be replaced when " + other.name + " is healthy", {4, 24}, false);
+                   "the pod of " + m->name + " will be replaced when " + other.name + " is healthy",
+                   {rule::kRepairFirst, rule::kRepairCautiously}, false);
   }
   if (!begin_member_update(r, *m)) return;
   if (leader_name(r.o) == m->name) {
     if (const JournalMember* next = next_leader(r.o, m->name); next != nullptr) {
       return r.act(MoveLeader{next->name, m->name, next->id}, "LeaderMoved",
-                   "transferring leadership before the pod of " + m->name + " is replaced", {4});
+                   "transferring leadership before the pod of " + m->name + " is replaced", {rule::kRepairFirst});
     }
   }
   r.act(DeletePod{ref(*own_pod(r.o, *m))}, "RollingUpdate",
-        "replacing the pod, which has an outdated image or settings", {4, 18, 24});
+        "replacing the pod, which has an outdated image or settings",
+        {rule::kRepairFirst, rule::kChangeOnPurpose, rule::kRepairCautiously});
 }
 
 }  // namespace fairlead::plan

@@ -111,19 +111,22 @@ void record_updated_members(Round& r) {
     m.updating = false;
   }
   forget_previous_image_if_done(next);
-  if (!(next == r.journal)) r.write(std::move(next), "MemberUpdated", "a member is ready with the new spec", {42});
+  if (!(next == r.journal))
+    r.write(std::move(next), "MemberUpdated", "a member is ready with the new spec", {rule::kSpecKeptUntilTurn});
 }
 
 bool begin_member_update(Round& r, const JournalMember& m) {
   if (!r.o.pod_rejection.empty() && !PLANTED(kOperatorNoDryRun)) {
     r.block("", "ActionRefused",
-            "the rolling update is blocked because a new pod would be rejected: " + r.o.pod_rejection, {44}, true);
+            "the rolling update is blocked because a new pod would be rejected: " + r.o.pod_rejection,
+            {rule::kDryRunFirst}, true);
     return false;
   }
   if (!m.served || m.updating) return true;
   Journal next = r.journal;
   for (JournalMember& one : next.members) one.updating = one.name == m.name || (one.updating && !is_outdated(r.o, one));
-  r.write(std::move(next), "RollingUpdate", m.name + " will be updated next", {19, 42});
+  r.write(std::move(next), "RollingUpdate", m.name + " will be updated next",
+          {rule::kIntentBeforeEffect, rule::kSpecKeptUntilTurn});
   return false;
 }
 
@@ -135,7 +138,8 @@ void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod) {
   // If the last working spec now fails, the new one may fix the pod.
   const bool needs_turn = pod.template_id == template_id(next_pod_target(r.journal, m.name));
   if (needs_turn && (another_tries_target(r, m) || !begin_member_update(r, m))) return;
-  r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec", {4, 15, 20});
+  r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec",
+        {rule::kRepairFirst, rule::kCheckOwnership, rule::kSpecIsLatched});
 }
 
 }  // namespace fairlead::plan

@@ -10,7 +10,7 @@ void Round::act(Change change, std::string reason, std::string text, std::vector
   CHECK(!acted(), "the planner must choose at most one action per reconciliation");
   const std::string described = describe(change);
   for (const Refusal& refusal : o.refusals) {
-    if (refusal.action == described) return block("", "ActionRefused", refusal.text, {19}, true);
+    if (refusal.action == described) return block("", "ActionRefused", refusal.text, {rule::kIntentBeforeEffect}, true);
   }
   decision_.action = Action{std::move(change), std::move(reason), std::move(text), std::move(rules)};
 }

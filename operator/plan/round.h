@@ -1,12 +1,13 @@
 // A Round is the input and output of one call to the planner, which chooses the operator's next action for a cluster.
 // The steps below run in order until one acts. A step that cannot proceed records a Block (its reason), and later steps
 // still run, so one lost volume does not delay another member's repair. The journal is status.intent, where the
-// operator records each change before making it. `rules` cite the numbered safety rules in README.md.
+// operator records each change before making it. `rules` cite the safety rules of rules.h.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "operator/plan/rules.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
@@ -56,7 +57,7 @@ std::vector<std::string> unused_member_names(const Round& r, int count);
 
 // bootstrap.cc
 void begin_journal(Round& r);   // Writes the first journal of a new cluster.
-void update_target(Round& r);   // Copies spec changes into the journal (rule 20).
+void update_target(Round& r);   // Copies spec changes into the journal (rule SpecIsLatched).
 void record_started(Round& r);  // Marks members that responded or were ready as started.
 void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms the member list.
 

@@ -14,17 +14,18 @@ void grow(Round& r, int size) {
   if (const int serving = serving_voters(r.o); serving < needed) {
     return r.block(
         "", "WaitingForMembers",
-        "adding a member requires " + format_count(needed, "healthy voter") + "; found " + std::to_string(serving), {3},
-        false);
+        "adding a member requires " + format_count(needed, "healthy voter") + "; found " + std::to_string(serving),
+        {rule::kQuorumBeforeRemoval}, false);
   }
   const std::vector<std::string> names = unused_member_names(r, 1);
   if (names.empty()) return;  // The next round has new random names.
   const std::string& name = names[0];
-  if (PLANTED(kOperatorNoRecord)) return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "adding a member", {19});
+  if (PLANTED(kOperatorNoRecord))
+    return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "adding a member", {rule::kIntentBeforeEffect});
   begin_operation(
       r, OperationKind::kAddMember, name, "ScaledUp",
       "adding " + name + " to scale from " + std::to_string(size) + " to " + format_count(size + 1, "member"),
-      {1, 2, 5});
+      {rule::kOneChangeAtATime, rule::kLearnerFirst, rule::kNamesNeverReused});
 }
 
 // Prefers unhealthy members, then external ones, then those that share a node or zone, then the newest. In a tie, the
@@ -49,13 +50,13 @@ void scale(Round& r) {
   if (size <= wanted) return;
   const JournalMember* leaver = choose_member_to_remove(r);
   if (leaver == nullptr) {
-    return r.block("", "QuorumAtRisk", "scaling down waits until the members that stay have a healthy quorum", {3},
-                   false);
+    return r.block("", "QuorumAtRisk", "scaling down waits until the members that stay have a healthy quorum",
+                   {rule::kQuorumBeforeRemoval}, false);
   }
   begin_operation(
       r, OperationKind::kRemoveMember, leaver->name, "ScaledDown",
       "removing " + leaver->name + " to scale from " + std::to_string(size) + " to " + format_count(size - 1, "member"),
-      {1, 3});
+      {rule::kOneChangeAtATime, rule::kQuorumBeforeRemoval});
 }
 
 }  // namespace fairlead::plan

@@ -108,7 +108,7 @@ class Scheduler {
   }
 
   // Retention applies only to the directory of the newest successful backup. Backups of an empty, recreated cluster
-  // therefore never displace those of a lost cluster with the same name (rule 34).
+  // therefore never displace those of a lost cluster with the same name (rule LastGoodBackupStays).
   void remove_old() {
     std::vector<const Backup*> good, saved;  // newest first; the latter also with those whose drill could not run
     int failed = 0, others = 0;

@@ -13,12 +13,13 @@ template <typename Object>
 bool usable(Round& r, const std::optional<Object>& object, const std::string& what, const char* foreign_reason) {
   if (!object) return true;
   if (object->owner_uid != r.cluster.uid && !PLANTED(kOperatorTakesForeign)) {
-    r.block("", foreign_reason, what + " already exists and is not owned by this cluster; rename one of them", {15},
-            true);
+    r.block("", foreign_reason, what + " already exists and is not owned by this cluster; rename one of them",
+            {rule::kCheckOwnership}, true);
     return false;
   }
   if (object->terminating) {
-    r.block("", "ObjectTerminating", what + " is being deleted and will be recreated", {17}, false);
+    r.block("", "ObjectTerminating", what + " is being deleted and will be recreated", {rule::kTerminatingIsNotGone},
+            false);
     return false;
   }
   return true;
@@ -52,7 +53,8 @@ int min_available(const Round& r, int voters) {
 
 void apply_peer_service(Round& r) {
   apply_service<ApplyPeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name), "PeerService",
-                                  "applying the headless Service that gives members their DNS names", {29});
+                                  "applying the headless Service that gives members their DNS names",
+                                  {rule::kPeersAlwaysResolve});
 }
 
 // The Service routes only to ready pods. A quorum of ready pods is therefore enough to create it, even if a
@@ -60,7 +62,7 @@ void apply_peer_service(Round& r) {
 void apply_client_service(Round& r) {
   if (cluster_ids_differ(r.o) || (!r.journal.cluster_id && !quorum_ready(r))) return;
   apply_service<ApplyClientService>(r, r.o.client_service, client_service_name(r.cluster.name), "ClientService",
-                                    "applying the client Service now that the cluster is formed", {6});
+                                    "applying the client Service now that the cluster is formed", {rule::kNewOnlyOnce});
 }
 
 void apply_budget(Round& r) {
@@ -73,7 +75,7 @@ void apply_budget(Round& r) {
   r.act(ApplyBudget{ref(name, r.o.budget), wanted}, "Budget",
         "applying the PodDisruptionBudget: at least " + std::to_string(wanted) + " of " +
             format_count(voters, "voter") + " must remain available",
-        {28});
+        {rule::kBudgetCountsVoters});
 }
 
 }  // namespace fairlead::plan

@@ -1,4 +1,4 @@
-// Members that share a node or a zone (rule 45). One of them is replaced by a new member, which the scheduler places.
+// Members that share a node or a zone (rule SpreadMembers). One of them is replaced by a new member, which the scheduler places.
 // Unlike deleting a pod, this also works for volumes that cannot leave their node, and never reduces the voters.
 #include <algorithm>
 #include <set>
@@ -97,7 +97,8 @@ void spread(Round& r) {
   next.move = {m.name, r.o.now_ms, short_hash(free)};
   const TimeMs pause = next.move.nodes == last.nodes ? kMoveRetryMaxMs : kMoveRetryMinMs;
   if (last.time_ms != 0 && r.o.now_ms - last.time_ms < pause) return;
-  r.write(std::move(next), "Spreading", m.name + " will be moved away from " + shared_domain(r.o).name, {19, 45});
+  r.write(std::move(next), "Spreading", m.name + " will be moved away from " + shared_domain(r.o).name,
+          {rule::kIntentBeforeEffect, rule::kSpreadMembers});
 }
 
 }  // namespace fairlead::plan

@@ -20,7 +20,8 @@ void replace_volumes(Round& r, const char* why) {
   next.target.storage_size_bytes = r.cluster.spec.storage_size_bytes;
   next.resizes = true;
   r.write(std::move(next), "VolumesReplaced",
-          std::string(why) + ": replacing the members one at a time to resize their volumes", {18, 19, 24});
+          std::string(why) + ": replacing the members one at a time to resize their volumes",
+          {rule::kChangeOnPurpose, rule::kIntentBeforeEffect, rule::kRepairCautiously});
 }
 
 void grow_volumes(Round& r, int64_t size) {
@@ -37,7 +38,8 @@ void grow_volumes(Round& r, int64_t size) {
         if (v->capacity_bytes >= size) continue;  // A pre-provisioned volume may already be large enough.
         return replace_volumes(r, "the storage class does not support volume expansion");
       }
-      r.act(change, "VolumeGrows", "expanding the volume to spec.storage.size", {15, 18, 19});
+      r.act(change, "VolumeGrows", "expanding the volume to spec.storage.size",
+            {rule::kCheckOwnership, rule::kChangeOnPurpose, rule::kIntentBeforeEffect});
       if (r.acted()) return;
     }
     const bool late = v->requested_bytes >= size && v->grow_requested_ms != 0 &&
@@ -53,7 +55,8 @@ void grow_volumes(Round& r, int64_t size) {
   next.target.storage_size_bytes = size;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesGrown", "all volumes are expanded; raising the database size quota", {18, 19});
+  r.write(std::move(next), "VolumesGrown", "all volumes are expanded; raising the database size quota",
+          {rule::kChangeOnPurpose, rule::kIntentBeforeEffect});
 }
 
 void shrink(Round& r) {
@@ -65,12 +68,14 @@ void shrink(Round& r) {
     next.target.grown = true;
     next.resizes = true;
     return r.write(std::move(next), "QuotaLowered",
-                   "lowering the database size quota before replacing the volumes with smaller ones", {18, 19});
+                   "lowering the database size quota before replacing the volumes with smaller ones",
+                   {rule::kChangeOnPurpose, rule::kIntentBeforeEffect});
   }
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
     return r.block("", "VolumesShrink",
-                   "waiting for all members to apply the lower database quota before replacing volumes", {18}, false);
+                   "waiting for all members to apply the lower database quota before replacing volumes",
+                   {rule::kChangeOnPurpose}, false);
   }
   replace_volumes(r, "volumes cannot shrink");
 }
@@ -85,7 +90,8 @@ void end_resizing(Round& r) {
   next.resizes = false;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesResized", "volumes and database quota are adjusted to spec.storage.size", {18, 19});
+  r.write(std::move(next), "VolumesResized", "volumes and database quota are adjusted to spec.storage.size",
+          {rule::kChangeOnPurpose, rule::kIntentBeforeEffect});
 }
 
 }  // namespace
@@ -132,7 +138,7 @@ void reconcile_storage_class(Round& r) {
   r.write(std::move(next), "StorageClassChanged",
           wanted.empty() ? "new volumes will use the default storage class; existing volumes are kept"
                          : "replacing members whose volumes have a different storage class, one at a time",
-          {18, 20});
+          {rule::kChangeOnPurpose, rule::kSpecIsLatched});
 }
 
 }  // namespace fairlead::plan

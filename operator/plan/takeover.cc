@@ -70,8 +70,8 @@ bool runs_outside(const Journal& journal) {
 
 void begin_takeover(Round& r) {
   if (const std::string why = obstacle(r.o); !why.empty() || cluster_ids_differ(r.o)) {
-    return r.block("", "TakeoverBlocked", why.empty() ? "the endpoints belong to different clusters" : why, {7, 13},
-                   true);
+    return r.block("", "TakeoverBlocked", why.empty() ? "the endpoints belong to different clusters" : why,
+                   {rule::kOneClusterId, rule::kLiveReads}, true);
   }
   Journal journal;
   journal.recorded = true;
@@ -91,7 +91,8 @@ void begin_takeover(Round& r) {
   // Continue from the fence of any previous operator, so that the journal does not appear outdated.
   journal.operations = r.o.write_probe.fence;
   r.write(std::move(journal), "TakeoverBegins",
-          "taking over an existing cluster by replacing its " + format_count(names.size(), "member"), {6, 7, 10, 19});
+          "taking over an existing cluster by replacing its " + format_count(names.size(), "member"),
+          {rule::kNewOnlyOnce, rule::kOneClusterId, rule::kIdentityById, rule::kIntentBeforeEffect});
 }
 
 // If the FairleadCluster is deleted during the takeover, the managed members leave and the external ones continue.
@@ -100,7 +101,7 @@ bool leave_running_cluster(Round& r) {
   if (!runs_outside(r.journal) || others_are_gone(r.o)) return false;
   if (!r.o.member_list.answered) {
     r.block("", "NoQuorum", "cannot remove members from the existing cluster until a quorum confirms the member list",
-            {1, 3}, false);
+            {rule::kOneChangeAtATime, rule::kQuorumBeforeRemoval}, false);
     return true;
   }
   if (std::none_of(members.begin(), members.end(),
@@ -112,17 +113,18 @@ bool leave_running_cluster(Round& r) {
     if (m.outside || listed == nullptr) continue;
     if (!listed->learner && !removable(r.o, m)) {
       r.block(m.name, "QuorumAtRisk",
-              "the member will leave the existing cluster when the remaining members have a healthy quorum", {3},
-              false);
+              "the member will leave the existing cluster when the remaining members have a healthy quorum",
+              {rule::kQuorumBeforeRemoval}, false);
       return true;
     }
     const JournalMember* next = next_leader(r.o, m.name);
     if (leader_name(r.o) == m.name && next != nullptr) {
       r.act(MoveLeader{next->name, m.name, next->id}, "LeaderMoved",
-            "transferring leadership before removing " + m.name, {4});
+            "transferring leadership before removing " + m.name, {rule::kRepairFirst});
     } else {
       r.act(RemoveMember{m.name, any_voter(r, m.name), listed->id}, "MemberLeaves",
-            "the FairleadCluster is being deleted; the existing cluster continues without this member", {1, 3, 9, 11});
+            "the FairleadCluster is being deleted; the existing cluster continues without this member",
+            {rule::kOneChangeAtATime, rule::kQuorumBeforeRemoval, rule::kOrderlyDeparture, rule::kCallsGoToVoters});
     }
     return true;
   }

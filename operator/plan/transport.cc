@@ -19,7 +19,8 @@ bool update_urls(Round& r, bool tls) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);
     if (listed == nullptr || is_found_by(*listed, tls)) continue;
     r.act(UpdateMember{m.name, any_voter(r), listed->id, tls}, "PeerURLChanged",
-          std::string("changing the member's peer URL to ") + (tls ? "https" : "http"), {1, 10, 11, 36});
+          std::string("changing the member's peer URL to ") + (tls ? "https" : "http"),
+          {rule::kOneChangeAtATime, rule::kIdentityById, rule::kCallsGoToVoters, rule::kBothProtocolsFirst});
     return true;
   }
   return false;
@@ -30,7 +31,7 @@ bool may_leave_tls(Round& r) {
   if (!r.journal.credential.empty() || !r.o.auth.answered) return false;  // reconcile_auth() comes first
   if (!r.o.auth.enabled) return true;
   r.block("", "AuthNeedsTLS", "authentication is enabled and needs TLS: set spec.tls again, or disable authentication",
-          {36}, true);
+          {rule::kBothProtocolsFirst}, true);
   return false;
 }
 
@@ -47,7 +48,8 @@ void change_transport(Round& r) {
   if (spec.peers != Transport::kPlain && r.o.certificates.members.uid.empty()) return;
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
-    return r.block("", "TLSChanging", "the TLS change will continue when " + m.name + " is healthy", {4, 36}, false);
+    return r.block("", "TLSChanging", "the TLS change will continue when " + m.name + " is healthy",
+                   {rule::kRepairFirst, rule::kBothProtocolsFirst}, false);
   }
   Journal next = r.journal;
   std::string text;
@@ -64,7 +66,8 @@ void change_transport(Round& r) {
                                               : "switching members to HTTPS only";
   }
   ++next.operations;  // Distinguishes the requests from those of an earlier transition.
-  r.write(std::move(next), "TLSChanged", text, {18, 23, 36});
+  r.write(std::move(next), "TLSChanged", text,
+          {rule::kChangeOnPurpose, rule::kResizeIsReversible, rule::kBothProtocolsFirst});
 }
 
 }  // namespace fairlead::plan

@@ -23,7 +23,7 @@ bool is_voter(const Round& r, const JournalMember& m, bool otherwise) {
 
 void create_volume(Round& r, const JournalMember& m, const Member& record) {
   r.act(CreateVolume{volume_name(m.name), m.name, record.uid}, "VolumeCreated", "creating the member's volume",
-        {16, 19});
+        {rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
 }
 
 // reconcile_certificates() reports the cause.
@@ -36,7 +36,8 @@ bool lacks_certificates(const Round& r) {
 bool waits_for_others(Round& r, const JournalMember& m) {
   if (may_meet(r.o)) return false;
   if (r.journal.target.bootstrap.mode == BootstrapMode::kDnsSrv) {
-    r.block(m.name, "PodTerminating", "waiting for old members' pods to terminate and leave DNS", {5, 17}, false);
+    r.block(m.name, "PodTerminating", "waiting for old members' pods to terminate and leave DNS",
+            {rule::kNamesNeverReused, rule::kTerminatingIsNotGone}, false);
   }
   return true;  // In mode Discovery, prepare_registry() reports the cause.
 }
@@ -46,7 +47,8 @@ void bind(Round& r, size_t i, const Member& record, const Volume& v) {
   Journal next = r.journal;
   next.members[i].member_uid = record.uid;
   next.members[i].volume_uid = v.uid;
-  r.write(std::move(next), "VolumeBound", r.journal.members[i].name + " is now bound to volume " + v.name, {6, 19});
+  r.write(std::move(next), "VolumeBound", r.journal.members[i].name + " is now bound to volume " + v.name,
+          {rule::kNewOnlyOnce, rule::kIntentBeforeEffect});
 }
 
 // Returns true if the member is bound to a volume, so that its pod can be handled.
@@ -55,20 +57,23 @@ bool keep_volume(Round& r, size_t i, const Member& record) {
   const Volume* v = find_volume(r.o, volume_name(m.name));
   if (m.bound()) return true;  // failure_of() has checked the volume.
   if (m.started && (v == nullptr || v->cluster_uid != founding_uid(r.cluster))) {
-    r.block(m.name, "VolumeLost", "the member's retained volume is missing", {6, 38}, true);
+    r.block(m.name, "VolumeLost", "the member's retained volume is missing",
+            {rule::kNewOnlyOnce, rule::kEarlierDataIsReported}, true);
   } else if (m.started && v->member_uid != record.uid) {
     r.act(LabelVolume{ref(*v), v->labels, record.uid}, "Adopted", "reusing the retained volume for its member",
-          {15, 38});
+          {rule::kCheckOwnership, rule::kEarlierDataIsReported});
   } else if (v == nullptr) {
     create_volume(r, m, record);
   } else if (v->member_uid != record.uid) {
     r.block(m.name, "VolumeForeign",
-            "PersistentVolumeClaim " + v->name + " already exists and was not created for this member", {15}, true);
+            "PersistentVolumeClaim " + v->name + " already exists and was not created for this member",
+            {rule::kCheckOwnership}, true);
   } else if (v->terminating) {
-    r.block(m.name, "VolumeTerminating", "the new volume is being deleted and will be recreated", {17}, false);
+    r.block(m.name, "VolumeTerminating", "the new volume is being deleted and will be recreated",
+            {rule::kTerminatingIsNotGone}, false);
   } else if (find_pod(r.o, m.name) != nullptr) {
     r.block(m.name, "PodForeign", "a pod with this member's name exists, but the operator never started the member",
-            {6, 13}, true);
+            {rule::kNewOnlyOnce, rule::kLiveReads}, true);
   } else if (!lacks_certificates(r) && (m.joined || !waits_for_others(r, m))) {
     bind(r, i, record, *v);
   }
@@ -83,11 +88,13 @@ void create_first_of_new_cluster(Round& r, const JournalMember& m, const Member&
     if (p == nullptr || !f.keep_volume) continue;
     const bool node_lost = p->terminating && r.o.now_ms > p->gone_by_ms + kNodeLostAfterMs;
     if (f.name == survivor || !node_lost) {
-      return r.block(m.name, "OldMemberRuns", "waiting for the pod of " + f.name + " to terminate", {26, 27}, false);
+      return r.block(m.name, "OldMemberRuns", "waiting for the pod of " + f.name + " to terminate",
+                     {rule::kVolumeHasOneUser, rule::kNoSilentRecovery}, false);
     }
   }
   r.act(CreatePod{m.name, record.uid, m.volume_uid, StartState::kExisting, true, survivor}, "PodCreated",
-        "starting the member with the data of " + (survivor.empty() ? "a snapshot" : survivor), {6, 26, 27});
+        "starting the member with the data of " + (survivor.empty() ? "a snapshot" : survivor),
+        {rule::kNewOnlyOnce, rule::kVolumeHasOneUser, rule::kNoSilentRecovery});
 }
 
 void create_pod(Round& r, const JournalMember& m, const Member& record) {
@@ -102,51 +109,61 @@ void create_pod(Round& r, const JournalMember& m, const Member& record) {
   if (state == StartState::kNew && waits_for_others(r, m)) return;
   const CreatePod change{m.name, record.uid, m.volume_uid, state, is_voter(r, m, !m.joined), ""};
   if (state == StartState::kNew) {
-    r.act(change, "PodCreated", "starting an initial member for the first time", {6, 16, 19});
+    r.act(change, "PodCreated", "starting an initial member for the first time",
+          {rule::kNewOnlyOnce, rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
   } else if (m.started) {
-    r.act(change, "PodReplaced", "recreating the missing pod on the existing volume", {6, 15, 16, 26});
+    r.act(change, "PodReplaced", "recreating the missing pod on the existing volume",
+          {rule::kNewOnlyOnce, rule::kCheckOwnership, rule::kRecordNamesFirst, rule::kVolumeHasOneUser});
   } else {
-    r.act(change, "PodCreated", "starting a member that was added to the cluster", {2, 6, 16});
+    r.act(change, "PodCreated", "starting a member that was added to the cluster",
+          {rule::kLearnerFirst, rule::kNewOnlyOnce, rule::kRecordNamesFirst});
   }
 }
 
 void replace_failed(Round& r, const JournalMember& m, const Pod& p) {
   const TimeMs due = p.created_ms + kFailedPodAgeMinMs;
   if (r.o.now_ms < due) {
-    r.block(m.name, "PodFailed", "the pod failed right after its creation and will be replaced shortly", {24}, false);
+    r.block(m.name, "PodFailed", "the pod failed right after its creation and will be replaced shortly",
+            {rule::kRepairCautiously}, false);
     return r.wake_at(due);
   }
-  r.act(DeletePod{ref(p)}, "PodFailed", "replacing the pod because all its containers have terminated", {4, 15, 26});
+  r.act(DeletePod{ref(p)}, "PodFailed", "replacing the pod because all its containers have terminated",
+        {rule::kRepairFirst, rule::kCheckOwnership, rule::kVolumeHasOneUser});
 }
 
 // Reports failures that neither waiting nor replacing the member would fix.
 void report_pod_failure(Round& r, const JournalMember& m, const Pod& p) {
-  if (lacks_image(p)) return r.block(m.name, "ImagePullFailed", "the pod cannot start: " + p.problem, {24}, true);
+  if (lacks_image(p))
+    return r.block(m.name, "ImagePullFailed", "the pod cannot start: " + p.problem, {rule::kRepairCautiously}, true);
   if (finds_no_node(p) && r.o.now_ms - p.created_ms >= kCrashLoopMs)
-    return r.block(m.name, "Unschedulable", "the pod cannot start: " + p.problem, {24}, true);
+    return r.block(m.name, "Unschedulable", "the pod cannot start: " + p.problem, {rule::kRepairCautiously}, true);
   const bool overdue = m.updating && !p.ready && !is_outdated(r.o, m) && r.o.now_ms - p.created_ms >= kJoinTimeoutMs;
   if (p.cause.empty() && overdue)
-    return r.block(m.name, "RolloutStalled", "the updated pod is not ready after 10 minutes", {43}, true);
+    return r.block(m.name, "RolloutStalled", "the updated pod is not ready after 10 minutes",
+                   {rule::kBadSpecIsNoFailure}, true);
   if (p.cause.empty()) return;
   if (m.updating)
-    return r.block(m.name, p.cause, "the rolling update is stuck at this member: " + p.problem, {43}, true);
+    return r.block(m.name, p.cause, "the rolling update is stuck at this member: " + p.problem,
+                   {rule::kBadSpecIsNoFailure}, true);
   if (p.cause != "ContainerCrashed" || (m.started && !removable(r.o, m)))
-    r.block(m.name, p.cause, "a container is failing: " + p.problem, {24}, true);
+    r.block(m.name, p.cause, "a container is failing: " + p.problem, {rule::kRepairCautiously}, true);
 }
 
 void keep_pod(Round& r, const JournalMember& m, const Member& record) {
   const Pod* p = find_pod(r.o, m.name);
   if (p == nullptr || (PLANTED(kOperatorEndingIsGone) && p->terminating)) return create_pod(r, m, record);
   if (p->owner_uid != record.uid)
-    return r.block(m.name, "PodForeign", "the pod with this member's name has a different owner", {15}, true);
+    return r.block(m.name, "PodForeign", "the pod with this member's name has a different owner",
+                   {rule::kCheckOwnership}, true);
   if (p->terminating) {
     const char* text = hibernated(r.journal) ? "the pod is terminating"
                                              : "the pod is terminating and will be recreated on the same volume";
-    return r.block(m.name, "PodTerminating", text, {17, 26}, false);
+    return r.block(m.name, "PodTerminating", text, {rule::kTerminatingIsNotGone, rule::kVolumeHasOneUser}, false);
   }
   if (hibernated(r.journal)) {
     return r.act(DeletePod{ref(*p), false}, "ScaledToZero",
-                 "deleting the pod because spec.replicas is 0; the volume is retained", {8, 18});
+                 "deleting the pod because spec.replicas is 0; the volume is retained",
+                 {rule::kRestartIsNoDeparture, rule::kChangeOnPurpose});
   }
   if (p->phase == PodPhase::kFailed || p->phase == PodPhase::kSucceeded) return replace_failed(r, m, *p);
   report_pod_failure(r, m, *p);
@@ -163,7 +180,7 @@ void keep(Round& r, size_t i) {
     next.members[i] = JournalMember{};
     next.members[i].name = m.name;
     next.members[i].joined = m.joined;
-    return r.write(std::move(next), "VolumeLost", "restarting the member on another volume", {24});
+    return r.write(std::move(next), "VolumeLost", "restarting the member on another volume", {rule::kRepairCautiously});
   }
   if (!failure.reason.empty() && m.bound()) {
     // repair() replaces the member when the others have a quorum; until then its pod keeps running. If the data would
@@ -178,11 +195,12 @@ void keep(Round& r, size_t i) {
   const Member* record = find_member(r.o, m.name);
   if (record == nullptr) {
     const std::string name = PLANTED(kOperatorDrawsAgain) ? r.cluster.name + "-" + r.o.random_suffixes[0] : m.name;
-    return r.act(CreateMember{name}, "MemberCreated", "creating the FairleadMember", {16, 19});
+    return r.act(CreateMember{name}, "MemberCreated", "creating the FairleadMember",
+                 {rule::kRecordNamesFirst, rule::kIntentBeforeEffect});
   }
   if (record->owner_uid != r.cluster.uid) {
     return r.block(m.name, "MemberForeign", "a FairleadMember with this name exists and is not owned by this cluster",
-                   {15}, true);
+                   {rule::kCheckOwnership}, true);
   }
   if (keep_volume(r, i, *record)) keep_pod(r, m, *record);
 }
@@ -192,7 +210,8 @@ void keep(Round& r, size_t i) {
 void reconcile_members(Round& r) {
   if (cluster_ids_differ(r.o)) {
     return r.block("", "ClusterIDMismatch",
-                   "members report different cluster IDs; no member will be started or replaced", {6, 7}, true);
+                   "members report different cluster IDs; no member will be started or replaced",
+                   {rule::kNewOnlyOnce, rule::kOneClusterId}, true);
   }
   // This includes a member that is being removed, because the quorum may still need it.
   for (size_t i = 0; i < r.journal.members.size() && !r.acted(); ++i) keep(r, i);
@@ -214,15 +233,15 @@ void mark_pods(Round& r) {
     const MarkPod mark{ref(*p), state, voter, certificates};
     if (p->state != state) {
       return r.act(mark, "StartsAsExisting",
-                   "setting initial-cluster-state to existing, because the member now has data", {6});
+                   "setting initial-cluster-state to existing, because the member now has data", {rule::kNewOnlyOnce});
     }
     if (p->voter == voter)
       return r.act(mark, "CertificatesMarked", "annotating the pod so that the kubelet refreshes its certificates",
-                   {19});
+                   {rule::kIntentBeforeEffect});
     return r.act(
         mark, voter ? "VoterMarked" : "LearnerMarked",
         voter ? "including the voter in the PodDisruptionBudget" : "excluding the learner from the PodDisruptionBudget",
-        {28});
+        {rule::kBudgetCountsVoters});
   }
 }
 

@@ -1,4 +1,4 @@
-// Lets data outlive its FairleadCluster or namespace (rules 38, 39). A claim's labels record whether it belonged to a
+// Lets data outlive its FairleadCluster or namespace (rules EarlierDataIsReported, DataOutlivesObjects). A claim's labels record whether it belonged to a
 // member. The PersistentVolume of a protected claim has the reclaim policy Retain.
 #include "base/planted.h"
 #include "operator/plan/round.h"
@@ -45,11 +45,13 @@ void keep_labels(Round& r, const Volume& v) {
       r.journal.cluster_id && member_on(r.journal, v) != nullptr ? r.journal.target.peers : v.labels.peers};
   if (!(labels == v.labels))
     return r.act(LabelVolume{ref(v), labels, v.member_uid}, "VolumeLabeled",
-                 "updating the PersistentVolumeClaim's labels that record cluster size and retention", {38, 39});
+                 "updating the PersistentVolumeClaim's labels that record cluster size and retention",
+                 {rule::kEarlierDataIsReported, rule::kDataOutlivesObjects});
   if (!protect || v.backing.name.empty() || v.backing.current || !protection_error(r.o, v).empty()) return;
   if (PLANTED(kOperatorVolumesUnprotected)) return;
   r.act(ProtectVolume{ref(v)}, "VolumeProtected",
-        "setting the PersistentVolume's reclaim policy to Retain, so that it survives namespace deletion", {39});
+        "setting the PersistentVolume's reclaim policy to Retain, so that it survives namespace deletion",
+        {rule::kDataOutlivesObjects});
 }
 
 }  // namespace
@@ -57,7 +59,7 @@ void keep_labels(Round& r, const Volume& v) {
 bool unprotect(Round& r, const Volume& v) {
   if (!v.backing.marked || !protection_error(r.o, v).empty()) return false;
   r.act(ProtectVolume{ref(v), false}, "VolumeUnprotected", "restoring the PersistentVolume's original reclaim policy",
-        {39});
+        {rule::kDataOutlivesObjects});
   return true;
 }
 

@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "operator/controller/results.h"
+#include "operator/plan/rules.h"
 
 namespace fairlead::apisim {
 namespace {
 
+namespace rule = plan::rule;
 using kube::at;
 using kube::string_at;
 using ops::is_condition_true;
@@ -47,15 +49,16 @@ bool BackupChecker::check_operator_write(const WriteRecord& r, bool deleted) {
       return string_at(m, {"volumeUID"}) == r.uid && !string_at(cluster, {"status", "clusterID"}).empty();
     });
     expect_(!live || at(cluster, {"spec", "backup"}).is_null() || has_complete_backup(kube::uid_of(cluster), "-final-"),
-            9, "deletes a volume before the final backup is complete");
+            rule::kOrderlyDeparture, "deletes a volume before the final backup is complete");
   }
   if (kind == "jobs" && r.before == nullptr) check_job_creation(*r.after);
   if (kind == "fairleadbackups") check_backup_write(r, deleted);
   if (kind == "fairleadrestores" && deleted) {
-    expect_(!kube::controller_of(*r.before).is_null(), 15, "deletes a FairleadRestore that a user created");
+    expect_(!kube::controller_of(*r.before).is_null(), rule::kCheckOwnership,
+            "deletes a FairleadRestore that a user created");
   }
   if (kind == "fairleadbackupschedules")
-    expect_(r.subresource == "status", 13, "changes a backup schedule outside its status");
+    expect_(r.subresource == "status", rule::kLiveReads, "changes a backup schedule outside its status");
   return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
 }
 
@@ -88,44 +91,48 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
   const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
   const Json& spec = at(restore, {"spec"});
   const bool first = at(before, {"status", "intent", "members"}).empty();
-  expect_(at(spec, {"dryRun"}) == false && !is_condition_true(restore, "Failed"), 27,
+  expect_(at(spec, {"dryRun"}) == false && !is_condition_true(restore, "Failed"), rule::kNoSilentRecovery,
           "replaces the members without an active FairleadRestore");
-  expect_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
+  expect_(++run_counts_[kube::uid_of(restore)] == 1, rule::kIntentBeforeEffect, "a restore is carried out twice");
   if (!kube::controller_of(restore).is_null() && !first) {
-    expect_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
-            "restores automatically although data exists or spec.repair.totalLoss forbids it");
+    expect_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before),
+            rule::kNoSilentRecovery, "restores automatically although data exists or spec.repair.totalLoss forbids it");
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
-  expect_(result.contains("restored"), 30, "stops the members before the snapshot is restored to the new volume");
+  expect_(result.contains("restored"), rule::kValidateBeforeRestore,
+          "stops the members before the snapshot is restored to the new volume");
   if (const Json& revision = at(spec, {"source", "revision"}); !revision.is_null())
-    expect_(at(result, {"restored", "revision"}) == revision, 30, "restores another revision than the requested one");
+    expect_(at(result, {"restored", "revision"}) == revision, rule::kValidateBeforeRestore,
+            "restores another revision than the requested one");
   const bool again = result.contains("name") &&
                      at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
   const bool own =
       string_at(result, {"name"}) == kube::uid_of(after) || again || !at(spec, {"source", "dataVolume"}).is_null();
-  expect_(own || first || at(spec, {"allowOtherCluster"}) == true, 30,
+  expect_(own || first || at(spec, {"allowOtherCluster"}) == true, rule::kValidateBeforeRestore,
           "restores another cluster's snapshot without allowOtherCluster");
   const std::string name_part = " for:" + kube::name_of(restore) + ";";
   expect_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
               has_complete_backup(kube::uid_of(after), name_part.c_str()),
-          30, "members stop before the safety backup is complete");
-  expect_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(), 33,
-          "restores another cluster's users without a root password in spec.auth");
+          rule::kValidateBeforeRestore, "members stop before the safety backup is complete");
+  expect_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(),
+          rule::kRestoreKeepsAccess, "restores another cluster's users without a root password in spec.auth");
 }
 
 void BackupChecker::check_job_creation(const Json& job) {
   const Json& pod = at(job, {"spec", "template"});
   const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
   const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
-  expect_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15,
+  expect_(at(pod, {"spec", "automountServiceAccountToken"}) == false, rule::kCheckOwnership,
           "a Job must not mount a service account token");
-  expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
+  expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), rule::kCheckOwnership,
+          "the cluster's Services would select a Job's pod");
   if (has(command, "save"))
-    expect_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
+    expect_(has(command, "--name=" + kube::uid_of(cluster)), rule::kBackupsNeverOverwritten,
+            "the backup's --name must be the cluster's UID");
   if (const Json& owner = kube::controller_of(job); at(owner, {"kind"}) == "FairleadOperation") {
-    expect_(++run_counts_[string_at(owner, {"uid"})] == 1, 19, "runs a role change twice");
-    expect_(has(command, "--timeline=" + string_at(cluster, {"status", "replication", "timeline"})), 40,
-            "a role change is not limited to the current timeline");
+    expect_(++run_counts_[string_at(owner, {"uid"})] == 1, rule::kIntentBeforeEffect, "runs a role change twice");
+    expect_(has(command, "--timeline=" + string_at(cluster, {"status", "replication", "timeline"})),
+            rule::kTasksRunOnce, "a role change is not limited to the current timeline");
   }
   if (has(command, "delete")) {
     check_snapshot_deletion(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
@@ -133,10 +140,10 @@ void BackupChecker::check_job_creation(const Json& job) {
   const std::string claim = claim_of(at(pod, {"spec"}));
   if (claim.empty()) return;
   const Json& intent = at(cluster, {"status", "intent", "restore"});
-  expect_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
-          "a Job writes to a volume that was not recorded for it");
+  expect_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}),
+          rule::kVolumeHasOneUser, "a Job writes to a volume that was not recorded for it");
   const Json& restore = find("fairleadrestores", job, string_at(intent, {"name"}));
-  expect_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31,
+  expect_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), rule::kRevisionsOnlyRise,
           "bumps the revision without --mark-compacted");
 }
 
@@ -148,19 +155,21 @@ void BackupChecker::check_snapshot_deletion(const Json& backup) {
            at(status, {"clusterUID"}) == at(backup, {"status", "clusterUID"}) &&
            string_at(status, {"snapshot", "time"}) >= string_at(backup, {"status", "snapshot", "time"});
   });
-  expect_(at(backup, {"status", "expired"}) == true, 19, "deletes a snapshot before its backup is marked as expired");
-  expect_(succeeded, 34, "the newest good backup is removed");
+  expect_(at(backup, {"status", "expired"}) == true, rule::kIntentBeforeEffect,
+          "deletes a snapshot before its backup is marked as expired");
+  expect_(succeeded, rule::kLastGoodBackupStays, "the newest good backup is removed");
 }
 
 void BackupChecker::check_backup_write(const WriteRecord& r, bool deleted) {
-  if (r.before == nullptr) return expect_(++run_counts_[r.key.name] == 1, 16, "creates the same FairleadBackup twice");
+  if (r.before == nullptr)
+    return expect_(++run_counts_[r.key.name] == 1, rule::kRecordNamesFirst, "creates the same FairleadBackup twice");
   if (deleted)
-    return expect_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15,
+    return expect_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), rule::kCheckOwnership,
                    "deletes a FairleadBackup that no schedule created");
-  expect_(!is_condition_true(*r.before, "Complete") || is_condition_true(*r.after, "Complete"), 19,
-          "a backup's Complete condition was reset");
+  expect_(!is_condition_true(*r.before, "Complete") || is_condition_true(*r.after, "Complete"),
+          rule::kIntentBeforeEffect, "a backup's Complete condition was reset");
   expect_(!is_condition_true(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(),
-          14, "a backup is Complete without a snapshot checksum");
+          rule::kUnknownIsNotHealthy, "a backup is Complete without a snapshot checksum");
 }
 
 }  // namespace fairlead::apisim
