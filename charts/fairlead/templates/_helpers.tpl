@@ -35,6 +35,22 @@ app.kubernetes.io/name: fairlead-proxy
 app.kubernetes.io/instance: {{ include "fairlead.name" . }}
 {{- end }}
 
+{{/* Takes a namespace and renders a NetworkPolicyPeer for the operator in that namespace, as an item of a list. */}}
+{{- define "fairlead.operatorPeer" -}}
+- namespaceSelector:
+    matchLabels:
+      kubernetes.io/metadata.name: {{ quote . }}
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: fairlead-operator
+{{- end }}
+
+{{/* Takes a URL or HOST:PORT and returns its port. */}}
+{{- define "fairlead.port" -}}
+{{- $address := regexReplaceAll "^https?://" . "" | splitList "/" | first }}
+{{- regexFind ":[0-9]+$" $address | trimPrefix ":" | default (hasPrefix "https:" . | ternary "443" "80") | atoi }}
+{{- end }}
+
 {{/* Takes (list SELECTOR IMAGE) and renders the node labels. Images of 0.1.0 exist only for amd64. A null value removes a label. */}}
 {{- define "fairlead.nodeSelector" -}}
 {{- $labels := contains ":0.1.0" (index . 1) | ternary (dict "kubernetes.io/arch" "amd64") dict }}
