@@ -59,6 +59,7 @@ Status Admission::check_method_allowed(std::string_view path) const {
   const state::Replication& replication = node_.state().replication();
   if (!replication.readable() && (uses_keys(path) || (!replication.has_complete_copy() && path == kSnapshotMethod)))
     return replication.rejection();
+  if (node_.gated() && uses_keys(path)) RETURN_IF_ERROR(node_.check_gate());
   if (!node_.is_learner()) return {};
   bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
                 path.starts_with("/fairleadpb.Browse/") || path.starts_with("/fairleadpb.Diagnostics/") ||

@@ -25,6 +25,10 @@ void ProbeService::add_routes(net::Router& router) {
       reply.set_space_used_percent(
           static_cast<uint32_t>(std::max(percent(state::quota_usage(node_.keyspace()), node_.space().quota_bytes()),
                                          percent(node_.memory().data().total(), node_.memory().data_max()))));
+      const mvcc::KeyspaceStats stats = node_.keyspace().stats();
+      const uint64_t old_percent = percent(stats.revisions - stats.keys, stats.revisions);
+      reply.set_history_percent(
+          static_cast<uint32_t>(percent(stats.bytes_logical, node_.space().quota_bytes()) * old_percent / 100));
       call->reply(serialize(reply));
     });
   });

@@ -54,6 +54,7 @@ fairleadpb::ReplicationStatus replication_status(node::Node& node, const net::Se
   out.set_quota_bytes(node.space().quota_bytes());
   out.set_request_bytes_max(node.config().request_bytes_max);
   out.set_election_timeout_ms(node.config().election_timeout / io::kMillisecond);
+  out.set_gated(node.gated());
   out.set_alarm(!state.alarms().all().empty());
   if (!call.done() && is_utf8(call.peer_common_name())) out.set_common_name(std::string(call.peer_common_name()));
   return out;

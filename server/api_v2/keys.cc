@@ -23,6 +23,7 @@ void Keys::serve(const net::HttpRequest& request, Reply reply) {
 
 void Keys::execute(KeyRequest request, Reply reply) {
   if (Status s = node_.state().replication().check_readable(); !s.is_ok()) return reply->send(error_response(s));
+  if (Status s = node_.check_gate(); !s.is_ok()) return reply->send(error_response(s));
   if (request.method) return write(request, std::move(reply));
   if (!request.quorum) return request.wait ? wait(request, std::move(reply)) : read(std::move(request), reply);
   // As in etcd, quorum takes precedence over wait.

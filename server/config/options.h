@@ -143,6 +143,7 @@ struct Options {
   bool fairlead_drop_v2_keys = false;
   bool fairlead_accept_old_data = false;
   std::string fairlead_termination_log;
+  std::string fairlead_primary_gate_file;
 
   std::string feature_gates;
   std::string auto_compaction_mode = "periodic";

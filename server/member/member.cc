@@ -39,6 +39,7 @@ Status Member::start(Callbacks callbacks) {
 
 Status Member::open_node() {
   ASSIGN_OR_RETURN(node_, node::Node::open(world_, settings_.node));
+  primary_gate_ = std::make_unique<PrimaryGate>(world_, *node_, settings_.primary_gate_file);
   node_->set_on_fatal(callbacks_.on_fatal);
   node_->set_on_removed([this] { stop(kReasonRemoved); });
   return {};
@@ -113,7 +114,7 @@ Status Member::start_servers() {
 void Member::start_compactor() {
   node::AutoCompactor::Store store;
   store.revision = [this] { return node_->keyspace().revision(); };
-  store.is_leader = [this] { return node_->is_leader() && node_->state().replication().primary(); };
+  store.is_leader = [this] { return node_->is_leader() && node_->state().replication().primary() && !node_->gated(); };
   store.compact = [this](int64_t revision, std::function<void(const Status&)> done) {
     node_->propose(mvcc::CompactRequest{revision},
                    [done](const Status& status, const mvcc::ApplyResult*) { done(status); });

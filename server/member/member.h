@@ -21,6 +21,7 @@
 #include "server/discovery_service/options.h"
 #include "server/io/io.h"
 #include "server/member/listeners.h"
+#include "server/member/primary_gate.h"
 #include "server/member/response_budget.h"
 #include "server/net/router.h"
 #include "server/net/server.h"
@@ -59,6 +60,7 @@ struct Settings {
   ResponseLimits responses;                 // limits the memory that responses use
   MeasureMemory measure_memory;             // returns the process's memory usage
   Listeners listeners;
+  std::string primary_gate_file;
 };
 
 // Each callback runs at most once. After an error or on_stopped the owner destroys the member.
@@ -115,6 +117,7 @@ class Member {
   // Each field depends on those above it, and is destroyed before them.
   std::unique_ptr<io::Net> relayed_net_;  // with I/O threads
   std::unique_ptr<node::Node> node_;
+  std::unique_ptr<PrimaryGate> primary_gate_;
   std::unique_ptr<node::AutoCompactor> compactor_;
   std::unique_ptr<api_v2::Api> api_v2_;
   std::unique_ptr<discovery_service::Service> discovery_service_;

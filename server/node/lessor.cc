@@ -99,7 +99,7 @@ void Lessor::maybe_promote(const raft::SoftState& soft) {
 void Lessor::tick() {
   if (replica_.stopped) return;
   replica_.after_about(kLeaseTick, [this] { tick(); });
-  if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping) return;
+  if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping || replica_.gated) return;
   if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
     // The leases may have expired only because this process was paused. Renewals that queued up meanwhile are served in
     // the same read barrier round, and a deposed leader revokes nothing. The timers keep running during a pause,

@@ -347,6 +347,14 @@ Status Node::restore(storage::RecoveredLog recovered) {
   return {};
 }
 
+// Clients cannot renew their leases while the gate is closed, so every lease starts again when it opens.
+void Node::set_gated(bool gated) {
+  replica_->gated = gated;
+  if (iteration_hook_ == 0) return;
+  lessor_.on_role_changed();
+  lessor_.maybe_promote(leadership_.soft_state());
+}
+
 void Node::start() {
   CHECK(iteration_hook_ == 0, "node started twice");
   replica_->last_tick = last_iteration_ = replica_->now_precise();  // recovery may have taken long

@@ -113,6 +113,7 @@ class Node {
   MemoryMonitor& memory() { return memory_; }
   Hasher& hasher() { return hasher_; }
   RoleChanges& roles() { return roles_; }
+  void set_gated(bool gated);
   Timelines& timelines() { return timelines_; }
   const Timelines& timelines() const { return timelines_; }
   ChangeFeed& changes() { return changes_; }
@@ -128,6 +129,8 @@ class Node {
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const storage::Scrubber& scrubber() const { return scrubber_; }
   const RoleChanges& roles() const { return roles_; }
+  bool gated() const { return replica_->gated; }  // See Replica::gated.
+  Status check_gate() const { return replica_->check_gate(); }
   const ChangeFeed& changes() const { return changes_; }
   const Roster& roster() const { return roster_; }
   const state::State& state() const { return replica_->state(); }

@@ -31,6 +31,7 @@ void ReadBarrier::wait(Done ready) {
 
 Status ReadBarrier::check_role(const Status& waited, bool serializable) const {
   if (!waited.is_ok() || PLANTED(kStandbyServesLinearizable)) return waited;
+  RETURN_IF_ERROR(replica_.check_gate());
   const state::Replication& replication = replica_.state().replication();
   return serializable ? replication.check_readable() : replication.check_primary();
 }

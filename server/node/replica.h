@@ -89,6 +89,14 @@ class Replica {
   InstallProgress install;
   io::Nanos last_tick = 0;  // the scheduled time of the last tick
 
+  // Set by --fairlead-primary-gate-file. It concerns only this member, and has no effect unless the cluster is a primary.
+  bool gated = false;
+  Status check_gate() const {
+    if (!gated || !state_.replication().primary()) return {};
+    return unavailable("fairlead: this cluster does not serve clients until its role is confirmed")
+        .with_reason("ROLE_GATED");
+  }
+
   bool leaving = false;   // removed from the cluster
   bool stopping = false;  // new requests are refused
   bool stopped = false;   // no more iterations

@@ -44,6 +44,9 @@ void SpaceMonitor::start() {
 }
 
 void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
+  if (replica_.gated)
+    if (Status s = replica_.check_gate(); !s.is_ok())
+      return replica_.post([s = std::move(s), done = std::move(done)] { done(s, nullptr); });
   const uint64_t cost = state::quota_cost(command);
   if (cost > 0 && (free_space_.low() || exceeded_by(cost)) && replica_.state().replication().primary())
     return refuse(std::move(done));

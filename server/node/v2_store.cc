@@ -103,7 +103,7 @@ void V2Store::tick() {
 void V2Store::expire() {
   const std::optional<int64_t> due = replica_.state().v2().next_expiration();
   if (!due || expiring_ || !replica_.raft->is_leader() || replica_.stopping || !level_reached()) return;
-  if (!replica_.state().replication().primary()) return;
+  if (!replica_.state().replication().primary() || replica_.gated) return;
   const int64_t now = v2_time(*replica_.world.loop) + (PLANTED(kV2ExpiresEarly) ? 2 * io::kSecond : 0);
   if (*due > now) return;
   expiring_ = true;

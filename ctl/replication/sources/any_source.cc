@@ -19,6 +19,7 @@ Answer is_live_source(const ClusterStatus& source, const ClusterStatus& standby,
     if (!has_moved_on && (source.target() == 0 || source.target() == standby.instance())) return Answer::no("");
     return Answer::unknown(endpoint + " has handed over to another cluster, which may be the primary");
   }
+  if (source.gated() && !has_moved_on) return Answer::no("");
   if (source.revision() <= 1 && standby.revision() > 1) return Answer::no(endpoint + " is an empty primary");
   if (has_moved_on || (replicator::timeline_of(source) == timeline && source.revision() >= standby.revision()))
     return Answer::yes(endpoint);

@@ -73,6 +73,7 @@ class ServerProcess {
     // Validate all flags and addresses before writing to the disk.
     ASSIGN_OR_RETURN(settings_.auto_compaction,
                      node::parse_auto_compaction(options_.auto_compaction_mode, options_.auto_compaction_retention));
+    settings_.primary_gate_file = options_.fairlead_primary_gate_file;
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
     ASSIGN_OR_RETURN(settings_.listeners, listeners(options_, *tls_));
