@@ -199,7 +199,7 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
   const Manifest& m = backup.manifest;
   if (backup.is_damaged()) return damaged(store, backup.object, backup.problem);
   if (!backup.problem.empty()) return failure(backup.reason, store.url(backup.object) + ": " + backup.problem);
-  if (!m.encryption.empty() && (!key || key->id_text() != m.key_id))
+  if (!m.encryption.empty() && (!key || !key->find(m.key_id)))
     return failure(Reason::kWrongKey, store.url(backup.object) + " is encrypted with key " + m.key_id +
                                           (key ? ", but the given key is " + key->id_text() : "") +
                                           ": pass the matching key with --encryption-key-file");

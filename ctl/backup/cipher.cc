@@ -152,11 +152,12 @@ class Decrypt : public Sink {
       return failure(Reason::kDamaged,
                      "unknown encryption format version: the data is damaged, or a newer fairleadctl wrote it");
     const std::string id = header_.substr(kCipherMagic.size() + 1, kKeyIdBytes);
-    if (id != key_.id())
+    const std::optional<Key> key = key_.find(id);
+    if (!key)
       return failure(Reason::kWrongKey, "the backup is encrypted with key " + encode_hex(id) +
                                             ", but the given key is " + key_.id_text() +
                                             ": pass the matching key with --encryption-key-file");
-    chunks_ = std::make_unique<Chunks>(key_, header_);
+    chunks_ = std::make_unique<Chunks>(*key, header_);
     return {};
   }
   Status decrypt_chunk(std::string_view chunk, bool last) {

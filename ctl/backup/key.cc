@@ -23,9 +23,15 @@ namespace fairlead::backup {
 std::string Key::id() const { return derive_key(bytes, "", "fairlead backup key id").substr(0, kKeyIdBytes); }
 std::string Key::id_text() const { return encode_hex(id()); }
 
-Result<Key> parse_key(std::string_view text) {
-  if (text.size() == kKeyBytes) return Key{std::string(text)};
-  const std::string_view plain = trimmed(text);
+std::optional<Key> Key::find(std::string_view wanted) const {
+  const auto matches = [&](const Key& key) { return key.id() == wanted || key.id_text() == wanted; };
+  if (matches(*this)) return Key{bytes};
+  for (const std::string& other : earlier)
+    if (Key key{other}; matches(key)) return key;
+  return std::nullopt;
+}
+
+static Result<Key> parse_one_key(std::string_view plain) {
   std::array<unsigned char, kKeyBytes> decoded{};
   if (size_t size = 0; OPENSSL_hexstr2buf_ex(decoded.data(), kKeyBytes, &size, std::string(plain).c_str(), 0) == 1 &&
                        size == kKeyBytes && plain.size() == 2 * size)
@@ -40,8 +46,24 @@ Result<Key> parse_key(std::string_view text) {
                  "`openssl rand -hex 32`");
 }
 
+Result<Key> parse_key(std::string_view text) {
+  if (text.size() == kKeyBytes) return Key{std::string(text)};
+  if (Result<Key> only = parse_one_key(trimmed(text)); only.is_ok()) return only;
+  const std::vector<std::string> lines = split(trimmed(text), '\n');
+  ASSIGN_OR_RETURN(Key key, parse_one_key(lines.empty() ? "" : trimmed(lines.front())));
+  for (size_t i = 1; i < lines.size(); ++i) {
+    if (trimmed(lines[i]).empty()) continue;
+    const Result<Key> earlier = parse_one_key(trimmed(lines[i]));
+    if (!earlier.is_ok())
+      return failure(Reason::kInvalidArgument, "has an invalid key in line " + std::to_string(i + 1) +
+                                                   ": each line must have one key, in hex or in base64");
+    key.earlier.push_back(earlier->bytes);
+  }
+  return key;
+}
+
 Result<Key> read_key(const std::string& path) {
-  constexpr size_t kFileBytesMax = 4096;
+  constexpr size_t kFileBytesMax = 1 << 20;  // the limit of a Kubernetes Secret
   std::unique_ptr<FILE, int (*)(FILE*)> file(fopen(path.c_str(), "rb"), fclose);
   if (!file) return failure(Reason::kInvalidArgument, std::string(io_error("open " + path, errno).message()));
   std::string text(kFileBytesMax, '\0');

@@ -1,10 +1,12 @@
-// Loads the 32-byte encryption key for backups from a file that holds it raw, in hex or in base64. Thread-safe.
+// Loads the 32-byte encryption key for backups from a file that holds it raw, in hex or in base64. Further lines of the
+// file may have earlier keys. Thread-safe.
 #pragma once
 
 #include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 
@@ -17,6 +19,10 @@ struct Key {
   std::string bytes;
   std::string id() const;       // a fingerprint of kKeyIdBytes raw bytes that does not reveal the key
   std::string id_text() const;  // id() in hexadecimal
+
+  std::vector<std::string> earlier = {};  // the file's other keys, which only decrypt
+  // Returns this key or an earlier one, by its id() or its id_text().
+  std::optional<Key> find(std::string_view id) const;
 };
 
 // Both fail with kInvalidArgument if there is no valid key.

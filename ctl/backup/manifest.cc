@@ -70,6 +70,7 @@ std::string to_json(const Manifest& m) {
                {"object", {{"bytes", m.object_bytes}, {"sha256", m.object_sha256}}},
                {"compression", m.compression}};
   if (!m.encryption.empty()) json["encryption"] = {{"method", m.encryption}, {"keyID", m.key_id}};
+  if (!m.note.empty()) json["note"] = m.note;
   if (!m.ancestry.empty())
     json.update({{"timeline", hex(m.ancestry.back().id)},
                  {"primary", m.primary},
@@ -97,6 +98,7 @@ Result<Manifest> parse_manifest(std::string_view text) {
     m.object_bytes = json.at("object").at("bytes").get<uint64_t>();
     m.object_sha256 = json.at("object").at("sha256").get<std::string>();
     m.compression = json.at("compression").get<std::string>();
+    m.note = json.value("note", "").substr(0, kNoteBytesMax);
     if (json.contains("ancestry")) {
       m.ancestry = parse_ancestry(json.at("ancestry"));
       m.primary = json.at("primary").get<bool>();

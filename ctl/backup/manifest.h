@@ -16,6 +16,7 @@
 namespace fairlead::backup {
 
 constexpr int64_t kManifestFormat = 1;
+constexpr size_t kNoteBytesMax = 1024;
 constexpr std::string_view kManifestSuffix = ".json";
 
 struct Manifest {
@@ -34,6 +35,7 @@ struct Manifest {
   std::string compression = "zstd";
   std::string encryption;  // the cipher's name; empty if not encrypted
   std::string key_id;      // the encryption key's fingerprint; empty if not encrypted
+  std::string note;        // --note
 };
 
 std::string to_json(const Manifest& manifest);

@@ -103,7 +103,7 @@ Status stream(Client& client, pb::Maintenance::Stub& member, backup::Sink& to) {
 }
 
 struct Target {
-  std::string name;
+  std::string name, note;
   std::optional<backup::Key> key;
   backup::Location location;
 };
@@ -118,6 +118,7 @@ Result<backup::Backup> save_member(Client& client, const std::string& endpoint, 
     const replicator::ClusterStatus before = status_or_warning(client, channel);
     if (!before.ancestry().empty()) metadata.revision = before.revision();
     metadata.ancestry = replicator::ancestry_of(before);
+    metadata.note = target.note;
     metadata.primary = before.role() == replicator::ClusterStatus::PRIMARY;
     if (before.seeding()) metadata.revision = before.complete_revision();
     const backup::Produce produce = [&](backup::Sink& to) -> Status {
@@ -173,7 +174,7 @@ void check_file_save_flags(Context& c) {
   if (c.given("encryption-key-file"))
     fail_backup(invalid_argument("snapshot save FILE cannot be encrypted. Use --to DIR with --encryption-key-file"));
   reject_s3_flags(c);
-  for (const char* flag : {"name", "result-file"})
+  for (const char* flag : {"name", "note", "result-file"})
     if (c.given(flag)) fprintf(stderr, "Warning: --%s has no effect without --to\n", flag);
 }
 
@@ -191,7 +192,11 @@ void save_to_store(Context& c) {
   if (c.given("data-dir") || c.given("wal-dir"))
     fail_backup(invalid_argument("--to requires a running member. With --data-dir, use snapshot save FILE"));
   check_save_flags(c);
-  const Target target{c.text("name"), encryption_key(c), open_location(c, c.text("to"))};
+  const std::string note = c.text("note");
+  if (note.size() > backup::kNoteBytesMax || std::ranges::any_of(note, [](unsigned char ch) { return ch < ' '; }))
+    fail_backup(
+        invalid_argument("--note must be one line of at most " + std::to_string(backup::kNoteBytesMax) + " bytes"));
+  const Target target{c.text("name"), note, encryption_key(c), open_location(c, c.text("to"))};
   const backup::Location& location = target.location;
   Printer printer(c);
 

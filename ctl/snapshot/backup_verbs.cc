@@ -3,6 +3,8 @@
 #include <ctime>
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <numeric>
+#include <set>
 
 #include "base/join.h"
 #include "base/text.h"
@@ -34,9 +36,9 @@ Location location_argument(Context& c, const char* verb) {
 Location existing_location(Context& c, const char* verb) {
   Location location = location_argument(c, verb);
   std::error_code error;
-  if (!backup::is_url(location.url()) && !std::filesystem::exists(location.url(), error) && !error)
-    fail_backup(not_found(location.url() + " does not exist. Check the path, or save a backup there first"));
-  return location;
+  if (backup::is_url(location.url()) || std::filesystem::exists(location.url(), error) || error) return location;
+  record_no_data(true);
+  fail_backup(not_found(location.url() + " does not exist. Check the path, or save a backup there first"));
 }
 
 // ---- list -----------------------------------------------------------------------------------------------------------
@@ -84,6 +86,32 @@ void print(const std::vector<Backup>& all, const archive::Contents& contents, co
   print_timelines(contents.inventory);
 }
 
+// Describes the newest data of each name, for the operator. Drills and empty clusters do not count.
+std::string summary_json(const archive::Contents& contents) {
+  constexpr size_t kHistoriesMax = 8;  // A result file has at most 4096 bytes.
+  const std::vector<archive::Item>& items = contents.inventory.items;
+  std::vector<size_t> order(items.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, std::greater(), [&](size_t i) { return items[i].last_ms; });
+  nlohmann::ordered_json result = {{"histories", nlohmann::json::array()}};
+  std::set<std::string> names;
+  for (const size_t i : order) {
+    const archive::Item& item = items[i];
+    if (contents.inventory.is_drill(item.timeline)) continue;
+    const std::optional<Backup> none, &saved = item.snapshot ? contents.backup(i).backup : none;
+    if (saved && !saved->manifest.note.empty()) result.emplace("note", saved->manifest.note);
+    const std::string name = saved ? saved->manifest.name : contents.generation(i).name();
+    const bool may_have_keys = item.last_revision > 1 || item.broken || (saved && !saved->problem.empty());
+    if (!may_have_keys || names.size() == kHistoriesMax || !names.insert(name).second) continue;
+    result["histories"].push_back({{"name", name.substr(0, 128)},
+                                   {"timeline", hex(item.timeline)},
+                                   {"revision", item.last_revision},
+                                   {"time", format_rfc3339({item.last_ms / 1000})}});
+  }
+  result["unreadable"] = contents.archive.unreadable.size();
+  return result.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+}
+
 void list_backups(Context& c) {
   begin_result(c, Reason::kError);
   const Printer printer(c);
@@ -102,7 +130,9 @@ void list_backups(Context& c) {
     fprintf(stderr, "Warning: cannot read %s\n", location.store->url(name).c_str());
   std::vector<backup::Candidate> backups;
   for (const Backup& b : *all) backups.push_back({b.object, b, b.is_damaged()});
-  print(*all, archive::make_contents(*location.store, *std::move(listing), backups), *location.store, printer.format());
+  const archive::Contents contents = archive::make_contents(*location.store, *std::move(listing), backups);
+  print(*all, contents, *location.store, printer.format());
+  write_result(summary_json(contents));
 }
 
 // ---- verify ---------------------------------------------------------------------------------------------------------
@@ -246,12 +276,15 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kString, "to", "",
             "save a backup to this location instead of a file: s3://BUCKET/PREFIX or a directory")
       .flag(Kind::kString, "name", "",
-            "with --to, the name that groups this cluster's backups (default: the cluster ID)");
+            "with --to, the name that groups this cluster's backups (default: the cluster ID)")
+      .flag(Kind::kString, "note", "", "with --to, a line of text to keep in the backup's manifest, unencrypted");
 
   Command& restore = *snapshot.child("restore");
   restore
       .flag(Kind::kString, "backup-name", "",
             "if <filename> is a bucket or directory, restore the newest backup saved with this --name ('*': any)")
+      .flag(Kind::kString, "ancestry", "",
+            "restore the latest point of this line of timelines, given as ID:LAST_REVISION,...,ID from the oldest")
       .flag(Kind::kBool, "skip-damaged", "false", "if the newest backup is damaged, try older ones")
       .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision if needed to reach at least this revision")
       .flag(Kind::kBool, "disarm", "false", "clear the alarms in the restored data")

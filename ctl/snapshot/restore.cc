@@ -310,6 +310,28 @@ void warn_if_bump_is_too_small(const archive::Inventory& inventory, const Report
             std::to_string(highest).c_str());
 }
 
+// Reads --ancestry. The ID 0 stands for a parent whose timeline is unknown.
+Status choose_line(const Context& c, archive::Recovery& recovery) {
+  if (!c.given("ancestry")) return {};
+  if (!recovery.goal.is_latest() || c.given("timeline"))
+    return invalid_argument("--ancestry cannot be combined with --to-time, --to-rev or --timeline");
+  const Status malformed = invalid_argument("--ancestry needs hexadecimal timelines, such as 5be1:5120,c40d");
+  int64_t parent_revision = 0;
+  for (const std::string& entry : split(c.text("ancestry"), ',')) {
+    const size_t colon = entry.find(':');
+    const std::optional<uint64_t> id = parse_integer<uint64_t>(entry.substr(0, colon), 16);
+    if (!id || (parent_revision == 0 && !recovery.cluster.empty())) return malformed;
+    if (*id != 0) recovery.cluster.push_back({*id, state::Origin::kUnknown, parent_revision, parent_revision});
+    parent_revision = colon == std::string::npos ? 0 : parse_integer<int64_t>(entry.substr(colon + 1)).value_or(0);
+    if (colon != std::string::npos && parent_revision < 1) return malformed;
+    recovery.exact_line |= parent_revision != 0;
+  }
+  // The successor of the last timeline has no ID yet.
+  if (parent_revision != 0)
+    recovery.cluster.push_back({UINT64_MAX, state::Origin::kRestore, parent_revision, parent_revision});
+  return recovery.cluster.empty() ? malformed : Status();
+}
+
 Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   const std::string scratch = scratch_of(args.data_dir), name = c.text("backup-name");
   const std::optional<backup::Key> key = encryption_key(c);
@@ -320,7 +342,8 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   ASSIGN_OR_RETURN(const archive::Contents contents,
                    archive::read_contents(catalog, location, name, goal_of(c).timeline));
   record_whether_empty(location, contents);
-  const archive::Recovery recovery = recovery_of(c, location, contents, key);
+  archive::Recovery recovery = recovery_of(c, location, contents, key);
+  RETURN_IF_ERROR(choose_line(c, recovery));
   if (recovery.goal.is_latest() && recovery.goal.timeline == 0) {
     const auto is_usable = [](const archive::Item& item) { return item.complete || item.broken; };
     if (std::ranges::none_of(contents.inventory.items, is_usable))
@@ -357,9 +380,10 @@ Status restore_any(Context& c, const RestoreArgs& args) {
       fprintf(stderr, "Warning: --%s has no effect on a snapshot file or a data directory\n", flag.name.c_str());
   }
   if (const archive::Goal goal = goal_of(c);
-      (!goal.is_latest() || goal.timeline != 0) && !must_be_fetched(args.snapshot_path))
-    fail(kExitBadArgs, "--to-time, --to-rev and --timeline need the URL or directory of an archive, which " +
-                           args.snapshot_path + " is not");
+      (!goal.is_latest() || goal.timeline != 0 || c.given("ancestry")) && !must_be_fetched(args.snapshot_path))
+    fail(kExitBadArgs,
+         "--to-time, --to-rev, --timeline and --ancestry need the URL or directory of an archive, which " +
+             args.snapshot_path + " is not");
   const auto from = must_be_fetched(args.snapshot_path) ? restore_backup
                     : is_directory(args.snapshot_path)  ? restore_stopped_member
                                                         : restore_file;

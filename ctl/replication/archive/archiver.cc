@@ -362,11 +362,14 @@ void Archiver::publish(const Contents& contents) {
     report.bytes += g.bytes();
     if (g.base() == nullptr) continue;
     const bool own = timeline_ == 0 || g.timeline == timeline_;
-    if (report.first_ms == 0 &&
+    // After a rotation that has dropped its key, a generation no longer counts as recoverable.
+    const std::string& key = g.files.back().key_id;
+    const bool has_key = key.empty() || (key_ && key_->find(key));
+    if (report.first_ms == 0 && has_key &&
         (own || inventory.is_ancestor(g.timeline, timeline_) || !inventory.is_recorded(g.timeline)))
       report.first_ms = g.first_ms();
     if (!own) continue;
-    report.last_ms = g.last_ms();
+    report.last_ms = has_key ? g.last_ms() : 0;
     if (!handover_to(contents, g).is_gap) continue;
     ++report.gaps;
     report.last_gap_ms = std::max(report.last_gap_ms, g.first_ms());

@@ -57,7 +57,10 @@ Result<Stage> ArchiveSource::choose(const Inventory& inventory) {
 Result<std::optional<backup::Key>> ArchiveSource::key_for(const std::string& id) {
   if (id.empty()) return std::optional<backup::Key>();
   if (!keys_.contains(id) && options_.read_key)
-    if (const std::optional<backup::Key> key = options_.read_key()) keys_[key->id()] = *key;
+    if (const std::optional<backup::Key> key = options_.read_key()) {
+      keys_[key->id()] = backup::Key{key->bytes};
+      if (const std::optional<backup::Key> earlier = key->find(id)) keys_[id] = *earlier;
+    }
   if (keys_.contains(id)) return std::optional(keys_.at(id));
   // After a rotation, the new key may reach this machine later than the archiver's.
   return Status(has_read_ ? Code::kUnavailable : Code::kFailedPrecondition,

@@ -162,7 +162,8 @@ class RecoveryRun {
 
 Status recover(Catalog& catalog, const Contents& contents, const Recovery& recovery, Restorer& restorer) {
   const Goal& goal = recovery.goal;
-  Request request{goal.time_ms, goal.revision, recovery.cluster, goal.timeline != 0, recovery.now_ms};
+  Request request{goal.time_ms, goal.revision, recovery.cluster, goal.timeline != 0 || recovery.exact_line,
+                  recovery.now_ms};
   if (goal.timeline != 0) {
     if (std::ranges::count(contents.inventory.timelines(), goal.timeline) == 0)
       return Replay::open(catalog, contents.archive.generations, goal, {}).status();  // The error lists the windows.

@@ -26,6 +26,7 @@ struct Recovery {
   std::optional<backup::Key> key = {};
   state::Ancestry cluster = {};  // of the running cluster that the data is for, if there is one
   int64_t now_ms = 0;
+  bool exact_line = false;  // Backups of unknown ancestry do not count as part of `cluster`.
 };
 
 // `contents` must have a snapshot or a generation.

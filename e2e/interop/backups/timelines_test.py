@@ -217,3 +217,43 @@ def test_a_restore_of_etcd_stops_a_follower_and_a_rollback(work):
     generation = etcd.ctl(*rollback, code=128).stderr.split()[-1]
     archive.url = generation
     assert archive.restore("--to-rev=3")[0].get("key") == "discarded"
+
+
+def test_a_line_of_timelines_ignores_what_its_restore_has_discarded(work):
+    member, store = Member(work).start(), work / "store"
+    for value in "first", "mistake":
+        member.put("key", value)
+        member.ctl("snapshot", "save", f"--to={store}", "--name=prod", f"--note={value}")
+    fairleadctl("snapshot", "list", store, f"--result-file={work}/listed")
+    listed = json.loads((work / "listed").read_text())
+    (history,) = listed["histories"]
+    assert (history["name"], history["revision"], listed["note"]) == ("prod", 3, "mistake")
+
+    def restore(ancestry, code=0):
+        shutil.rmtree(work / "data", ignore_errors=True)
+        flags = f"--ancestry={ancestry}", f"--data-dir={work}/data", f"--result-file={work}/result"
+        fairleadctl("snapshot", "restore", store, *flags, code=code)
+        return json.loads((work / "result").read_text())
+
+    timeline = history["timeline"]
+    assert [restore(line)["revision"] for line in (timeline, f"{timeline}:2", f"{timeline}:2,abc")] == [3, 2, 2]
+    assert "has no backup here" in restore("0:2,abc", 128)["message"]
+    for malformed in "", "xyz", f"{timeline},abc", f"{timeline}:0":
+        assert "--ancestry needs" in restore(malformed, 128)["message"]
+
+
+def test_a_key_file_with_earlier_keys_opens_every_backup(work):
+    member, store, keys = Member(work).start(), work / "store", work / "keys"
+    urls = []
+    for _ in range(2):
+        keys.write_text(os.urandom(32).hex() + "\n" + (keys.read_text() if urls else ""))
+        member.put("key", "value")
+        saved = member.ctl("snapshot", "save", f"--to={store}", f"--encryption-key-file={keys}", "-w=json")
+        urls.append(json.loads(saved.stdout)["location"])
+    for url in urls:
+        fairleadctl("snapshot", "verify", url, f"--encryption-key-file={keys}")
+    keys.write_text(keys.read_text().splitlines()[0])
+    fairleadctl("snapshot", "verify", urls[1], f"--encryption-key-file={keys}")
+    fairleadctl("snapshot", "verify", urls[0], f"--encryption-key-file={keys}", code=3)
+    keys.write_text(keys.read_text() + "\nmistyped")
+    assert "line 2" in fairleadctl("snapshot", "verify", urls[1], f"--encryption-key-file={keys}", code=128).stderr
