@@ -145,6 +145,17 @@ enum class PlantedBug : uint8_t {
   kOperatorNoDryRun,             // a pod is deleted although its replacement is rejected
   kOperatorIgnoresNodes,         // members stay on one node
   kOperatorRepairWaits,          // a stuck addition blocks a repair
+  kOperatorStoreUnchecked,  // a cluster that starts empty does not read its backup store
+  kOperatorForgetsRestoreIds,  // the IDs of restores are not read from retained volumes
+  kOperatorIgnoresSource,  // a cluster without data starts by initialRole alone
+  kOperatorServesUnchecked,  // a primary on old volumes serves although its source cannot be reached
+  kOperatorStandbyUngated,  // a new standby accepts writes until its replicator attaches
+  kOperatorFollowsDrill,  // the copy of a drill counts as a primary
+  kOperatorRestoreWithoutBackup,  // a restore does not end with a backup
+  kOperatorRestoresAnyLine,  // a total loss is repaired with the newest backup of any timeline
+  kOperatorAgentStays,  // an agent on a node that is not ready is not replaced
+  kOperatorSecretsIgnored,  // an agent keeps the Secrets that it started with
+  kOperatorTwoPrimariesUnreported,  // a cluster stays Ready beside another primary
 };
 
 constexpr PlantedBug kFirstReplicationBug = PlantedBug::kRoleNotCheckedAtApply;
@@ -290,6 +301,17 @@ constexpr PlantedRule kPlantedRules[] = {
     {44, PlantedBug::kOperatorNoDryRun, "operator_no_dry_run"},
     {45, PlantedBug::kOperatorIgnoresNodes, "operator_ignores_nodes"},
     {46, PlantedBug::kOperatorRepairWaits, "operator_repair_waits"},
+    {38, PlantedBug::kOperatorStoreUnchecked, "operator_store_unchecked"},
+    {40, PlantedBug::kOperatorForgetsRestoreIds, "operator_forgets_restore_ids"},
+    {47, PlantedBug::kOperatorIgnoresSource, "operator_ignores_source"},
+    {47, PlantedBug::kOperatorServesUnchecked, "operator_serves_unchecked"},
+    {48, PlantedBug::kOperatorStandbyUngated, "operator_standby_ungated"},
+    {49, PlantedBug::kOperatorFollowsDrill, "operator_follows_drill"},
+    {50, PlantedBug::kOperatorRestoreWithoutBackup, "operator_restore_without_backup"},
+    {50, PlantedBug::kOperatorRestoresAnyLine, "operator_restores_any_line"},
+    {51, PlantedBug::kOperatorAgentStays, "operator_agent_stays"},
+    {51, PlantedBug::kOperatorSecretsIgnored, "operator_secrets_ignored"},
+    {52, PlantedBug::kOperatorTwoPrimariesUnreported, "operator_two_primaries_unreported"},
 };
 
 #ifdef FAIRLEAD_PLANTED

@@ -48,6 +48,19 @@ tests:
         exp_samples: [{labels: '{name="bad"}', value: 3}]
   - interval: 1m
     input_series:
+      - {series: fairlead_operator_leader, values: 1x40}
+      - {series: 'fairlead_operator_two_primaries{name="bad"}', values: 1x40}
+      - {series: 'fairlead_operator_two_primaries{name="good"}', values: 0x40}
+      - {series: 'fairlead_operator_cluster_condition{name="bad",type="PairHealthy",status="Unknown"}', values: 1x40}
+      - {series: 'fairlead_operator_cluster_condition{name="good",type="PairHealthy",status="True"}', values: 1x40}
+      - {series: 'fairlead_operator_cluster_condition{name="bad",type="EarlierData",status="Unknown"}', values: 1x40}
+      - {series: 'fairlead_operator_cluster_condition{name="good",type="EarlierData",status="False"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{name="bad"}', value: 3}]
+  - interval: 1m
+    input_series:
       - {series: 'fairlead_operator_leader{pod="a"}', values: 1x10 stale}
       - {series: 'fairlead_operator_leader{pod="b"}', values: 0x30}
     promql_expr_test:

@@ -54,6 +54,7 @@ NO_REASONS = {
     "Retain",
     "Bound",
     "OnFailure",
+    "ContainersReady",
     "Pod",
 }
 

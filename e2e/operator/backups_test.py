@@ -60,7 +60,7 @@ def test_worstday_commands_of_the_manual_work():
             here("create", "namespace", here.name)
             page.run(here, "secrets", "new-cluster")
             check_restored(cluster, writes)
-            page.run(here, "resume", "check", "continuous")
+            page.run(here, "resume", "check", "rotate", "continuous")
             _restore_to_a_time(page, cluster)
         assert page.done == set(page.steps) - {"prefix"}, "a step of the page was not run"
 

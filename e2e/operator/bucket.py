@@ -17,7 +17,19 @@ from kube import Namespace, kubectl
 class Bucket:
     url: str
     folder: pathlib.Path  # holds one file for each object
-    credentials: dict[str, str]
+    credentials: dict[str, str] = dataclasses.field(default_factory=dict)
+    server: Process | None = None
+
+    def rotate_credentials(self) -> None:
+        """Starts the server with a new access key. The previous one stops working."""
+        if self.server:
+            self.server.kill()
+        access, key = secrets.token_hex(8), secrets.token_hex(16)
+        self.credentials = {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key}
+        address, root = urllib.parse.urlparse(self.url), self.folder.parent
+        program, env = programs.go_program("versitygw", "versitygw"), {"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key}
+        self.server = Process(root / "versitygw.log", program, "--port", address.netloc, "posix", root, env=env).spawn()
+        self.server.wait_until("the S3 server", lambda: is_listening(address.port or 0, str(address.hostname)))
 
     def store(self, here: Namespace, **s3: str) -> Json:
         """Returns a value for spec.backup.store, and creates the Secrets that it refers to."""
@@ -40,18 +52,12 @@ def bucket() -> Iterator[Bucket]:
     host = urllib.parse.urlparse(kubectl("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).hostname
     with socket.create_server((host, 0)) as probe:
         port = probe.getsockname()[1]
-    access, key = secrets.token_hex(8), secrets.token_hex(16)
     with tempfile.TemporaryDirectory() as root:
-        folder = pathlib.Path(root, "backups")
-        folder.mkdir()
-        with Process(
-            pathlib.Path(root, "versitygw.log"),
-            programs.go_program("versitygw", "versitygw"),
-            "--port",
-            f"{host}:{port}",
-            "posix",
-            root,
-            env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key},
-        ).spawn() as server:
-            server.wait_until("the S3 server", lambda: is_listening(port, str(host)))
-            yield Bucket(f"http://{host}:{port}", folder, {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key})
+        s3 = Bucket(f"http://{host}:{port}", pathlib.Path(root, "backups"))
+        s3.folder.mkdir()
+        try:
+            s3.rotate_credentials()
+            yield s3
+        finally:
+            if s3.server:
+                s3.server.kill()

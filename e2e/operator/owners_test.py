@@ -11,7 +11,8 @@ from fairlead_cluster import CLUSTER, KubeCluster, uids
 from harness import ROOT, CallError, wait_for
 from kube import is_true, name_of, uid_of
 from load import whole_history
-from scenario import install, note, under_load, uninstall
+from scenario import install, namespace, note, plugin, under_load, uninstall
+from sites import source_of, wait_for_pair
 from tasks import RESTORE, SCHEDULE, create_task, run_operation, run_task
 
 
@@ -103,14 +104,52 @@ def test_release_clusters_are_taken_over():
     for release_and_manifests in os.environ["FAIRLEAD_RELEASES"].splitlines():
         commit, manifests = release_and_manifests.split(" ", 1)
         _take_over(commit, pathlib.Path(manifests))
+        if "initialRole" in pathlib.Path(manifests, "crds/fairleadclusters.yaml").read_text():
+            _take_over_pair(commit, pathlib.Path(manifests))
+
+
+def _install_release(commit: str, manifests: pathlib.Path) -> None:
+    uninstall()
+    install(manifests, {f"localhost/fairlead-operator:{tag}": f"localhost/fairlead-operator:{commit}" for tag in ("dev", "0.1.0")})
+
+
+def _take_over_pair(commit: str, manifests: pathlib.Path) -> None:
+    """The pair keeps the release's image, and can still be switched over and created again."""
+    try:
+        _install_release(commit, manifests)
+        with bucket() as s3, namespace("release-east") as first, namespace("release-west") as second:
+
+            def create(here, other, role):
+                backup = {"store": s3.store(here), "continuous": {}}
+                return KubeCluster(here, 1, "demo", image=f"localhost/fairlead:{commit}", backup=backup, replication=source_of(other, role))
+
+            east, west = create(first, second, "Primary"), create(second, first, "Standby")
+            east.put("first")
+            west.reports("Replicating", "InSync")
+            east.reports("Archiving", "InSync")
+            pods = uids(east.pods() | west.pods())
+            install(ROOT / "manifests")
+            wait_for_pair(east, west)
+            east.put("second")
+            wait_for("the archive", lambda: run_task(east, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]["keys"] == 2, 180)
+            assert "Promoted" in plugin(second, "switchover", "demo", "--yes")
+            wait_for_pair(west, east)
+            members = east.pods() | west.pods()
+            assert uids(members) == pods and not any(pod["status"]["containerStatuses"][0]["restartCount"] for pod in members.values())
+            first("delete", "flc", "demo")
+            east = create(first, second, "Primary")
+            wait_for_pair(west, east)
+            east.reports("EarlierData", "NoEarlierData")
+            assert west.has("second")
+    finally:
+        install(ROOT / "manifests")
 
 
 def _take_over(commit: str, manifests: pathlib.Path) -> None:
     has_backups = (manifests / "crds/fairleadbackups.yaml").exists()
     image = f"localhost/fairlead:{commit}"
-    uninstall()
     try:
-        install(manifests, {f"localhost/fairlead-operator:{tag}": f"localhost/fairlead-operator:{commit}" for tag in ("dev", "0.1.0")})
+        _install_release(commit, manifests)
         with bucket() as s3, under_load("release", image=image) as (cluster, traffic):
             here = cluster.namespace
             has_lease = "operatorLease" in (manifests / "crds/fairleadclusters.yaml").read_text()

@@ -13,16 +13,13 @@ from harness import b64, call, wait_for
 from kube import condition, is_true
 from page import Page
 from scenario import LOGS, deleting_operator, namespace, note, plugin
+from sites import role
 from tasks import BACKUP, RESTORE, check_restored, run_task
 from traffic import Traffic
 
 
 def ctl(cluster, *words):
     return cluster.namespace("exec", f"svc/{cluster.name}-client", "--", "fairleadctl", "--command-timeout=60s", *words)
-
-
-def role(cluster):
-    return cluster.body()["status"].get("replication", {}).get("role")
 
 
 def test_standby_switches_between_two_namespaces_and_back(work):
@@ -65,9 +62,16 @@ def test_standby_switches_between_two_namespaces_and_back(work):
         west.reports("Replicating", "SourceNotDemoted")
         assert argo_health(west.body()) == "Degraded"
         east.scale(3)
-        east.wait_until("the demotion and its cause", lambda: "forced promotion" in east.condition("Replicating")["message"])
+        assert "forced promotion" in east.reports("Replicating", "Diverged")
         east.reports("Available", "Demoted")
-        assert role(east) == "Demoted" and page.done == set(page.steps)
+        assert role(east) == "Demoted"
+        page.run(first, "reseed")
+        wait_for("all writes in the new standby", lambda: has_all_writes(east))
+        page.run(first, "drill")
+        ctl(east, "put", "test", "data")
+        page.run(first, "reseed")
+        wait_for("the test data to be gone", lambda: has_all_writes(east))
+        assert page.done == set(page.steps)
 
 
 def test_continuous_backup_repairs_a_mistake_and_a_total_loss(work):

@@ -28,9 +28,10 @@ data:
     for _, name in ipairs({"LastBackupSucceeded", "RestoreVerified"}) do
       if is(name, "False") then return health("Degraded", name) end
     end
-    -- Both conditions are False for a while after a cluster is created.
-    local starting = {Seeding = true, NoBaseBackup = true, ArchiverUnavailable = true, SwitchoverPending = true}
-    for _, name in ipairs({"Replicating", "Archiving"}) do
+    if is("EarlierData", "Unknown") and conditions.EarlierData.reason == "StoreUnreadable" then return health("Degraded", "EarlierData") end
+    -- These conditions are False for a while after a cluster is created.
+    local starting = {Seeding = true, StandbySeeding = true, NoBaseBackup = true, ArchiverUnavailable = true, SwitchoverPending = true}
+    for _, name in ipairs({"Replicating", "Archiving", "PairHealthy"}) do
       if is(name, "False") then return health(starting[conditions[name].reason] and "Progressing" or "Degraded", name) end
     end
     if is("Reconciling", "True") then return health("Progressing", "Reconciling") end

@@ -44,8 +44,8 @@ spec:
             x-kubernetes-validations:
             - rule: "self == oldSelf"
               message: "an operation cannot be changed: delete it and create another one"
-            - rule: "[has(self.moveLeader), has(self.replaceMember), has(self.recoverQuorum), has(self.rotateCertificates), has(self.switchover), has(self.abortSwitchover), has(self.promote)].exists_one(task, task)"
-              message: "exactly one of moveLeader, replaceMember, recoverQuorum, rotateCertificates, switchover, abortSwitchover and promote must be set"
+            - rule: "[has(self.moveLeader), has(self.replaceMember), has(self.recoverQuorum), has(self.rotateCertificates), has(self.switchover), has(self.abortSwitchover), has(self.promote), has(self.drill), has(self.reseed), has(self.listBackups)].exists_one(task, task)"
+              message: "exactly one of moveLeader, replaceMember, recoverQuorum, rotateCertificates, switchover, abortSwitchover, promote, drill, reseed and listBackups must be set"
             properties:
               clusterRef:
                 type: object
@@ -111,8 +111,27 @@ spec:
                 properties:
                   timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. Once a switchover or promotion has changed that value, the operation does nothing."}
                   acceptDataLoss: {type: boolean, enum: [true], description: Confirms that writes that the standby has not received will be lost.}
+                  sourceIsolated: {type: boolean, description: "Confirms that the source accepts no writes, so that the promotion does not ask it. Set it if the source's Secrets are missing or no longer valid."}
+              drill:
+                description: Makes this standby accept writes for a test, while its source remains the primary. The source has no standby until a reseed ends the drill.
+                type: object
+                required: [timeline]
+                properties:
+                  timeline: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.replication.timeline. The drill changes that value, and the operation then does nothing."}
+              reseed:
+                description: Replaces the members with empty ones that become a standby of the source. It fails unless the source is a primary with data. The old volumes are kept, except those of a drill.
+                type: object
+                required: [clusterID, acceptDataLoss]
+                properties:
+                  clusterID: {type: string, maxLength: 16, pattern: '^[0-9a-f]+$', description: "The current value of the cluster's status.clusterID. The new members have another ID, so the operation cannot run twice."}
+                  acceptDataLoss: {type: boolean, enum: [true], description: Confirms that the cluster will no longer serve the writes that its source lacks.}
+              listBackups:
+                description: Lists the backups and archives in the cluster's backup store, including those of earlier clusters with this name. The list is the log of a Job, which the status names.
+                type: object
+                properties:
+                  path: {type: string, maxLength: 1024, pattern: '^([.]|[A-Za-z0-9][A-Za-z0-9_.-]*(/[A-Za-z0-9][A-Za-z0-9_.-]*)*/?)$', description: "The directory to list, relative to the store's prefix, or . for the whole store. Defaults to NAMESPACE/NAME."}
               ttlSecondsAfterFinished:
-                description: Number of seconds after which a finished operation is deleted. A switchover, abortSwitchover or promote is not deleted before the cluster has left the timeline that the operation names.
+                description: Number of seconds after which a finished operation is deleted. An operation that names a timeline or a cluster ID is not deleted while creating it again could have an effect.
                 type: integer
                 format: int32
                 minimum: 0

@@ -113,7 +113,7 @@ spec:
                 minimum: 0
                 maximum: 1000000000000
                 default: 1000000000
-              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "A name that you choose for this restore. The cluster restores each ID only once, so creating the object again does not replace the data again. The cluster records the last 256 IDs."}
+              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "A name that you choose for this restore. The cluster restores each ID only once, so creating the object again does not replace the data again. The cluster records the last 256 IDs. Its volumes and its backups carry them to a later cluster of the same name."}
               dryRun: {type: boolean, default: false, description: "If true, the snapshot is only restored to a temporary volume and verified. The members are not changed."}
               safetyBackup: {type: boolean, default: true, description: "If true, the operator backs up the cluster's current data before it stops the members for the restore."}
               allowOtherCluster: {type: boolean, default: false, description: "Allows restoring a snapshot of another FairleadCluster, including an earlier one with the same name, or a snapshot that another tool such as etcdctl saved."}
@@ -152,4 +152,5 @@ spec:
                   sha256: {type: string, maxLength: 64}
                   keys: {type: integer, format: int64}
                   hash: {type: integer, format: int64}
+                  timeline: {type: string, maxLength: 16}
                   skipped: {type: integer, format: int64}

@@ -1,6 +1,7 @@
 #include "operator/controller/backup_reconciler.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "operator/controller/backup_objects.h"
 #include "operator/controller/convert.h"
@@ -14,10 +15,11 @@
 namespace fairlead::ops {
 namespace {
 
-constexpr int64_t kBusyPeriodMs = 2000;      // pods of Jobs are not watched
-constexpr int64_t kExpiryPeriodMs = 60'000;  // interval for retrying failed deletions
-constexpr int64_t kIdlePeriodMs = 600'000;   // bounded because the wall clock may jump
-constexpr size_t kChangesPerRound = 32;      // other clusters wait for the same workers
+constexpr int64_t kBusyPeriodMs = 2000;                                // pods of Jobs are not watched
+constexpr int64_t kExpiryPeriodMs = 60'000;                            // interval for retrying failed deletions
+constexpr int64_t kIdlePeriodMs = 600'000;                             // bounded because the wall clock may jump
+constexpr int64_t kStorePeriodMs = 60'000, kMissingPeriodMs = 10'000;  // The Secrets of a store are not watched.
+constexpr size_t kChangesPerRound = 32;                                // other clusters wait for the same workers
 
 class BackupRound {
  public:
@@ -40,7 +42,12 @@ class BackupRound {
       o_.backups.push_back(backup_to_plan(backup));
       backups_[o_.backups.back().name] = std::move(backup);
     }
-    return observe_cluster();
+    RETURN_IF_ERROR(observe_cluster());
+    for (plan::Schedule& s : o_.schedules) {
+      const Json store = s.has_store ? kube::at(schedules_.at(s.name), {"spec", "store"}) : crd::json_of(o_.store);
+      ASSIGN_OR_RETURN(s.missing, missing_part_of(store));
+    }
+    return {};
   }
 
   Outcome act() {
@@ -57,7 +64,8 @@ class BackupRound {
   std::vector<ScheduleMetrics> schedule_metrics() const {
     std::vector<ScheduleMetrics> all;
     for (const plan::Schedule& s : o_.schedules) {
-      all.push_back({key_, s.name, s.suspend, backup_due_ms(schedules_.at(s.name)), 0, 0, s.status});
+      all.push_back({key_, s.name, s.suspend || o_.scaled_to_zero || o_.in_drill, backup_due_ms(schedules_.at(s.name)),
+                     0, 0, s.status});
       for (const plan::Backup& b : o_.backups) {
         if (b.schedule != s.name || !b.status.snapshot) continue;
         ++all.back().backups;
@@ -68,6 +76,22 @@ class BackupRound {
   }
 
  private:
+  Result<std::string> missing_part_of(const Json& store) {
+    using kube::string_at;
+    const std::tuple<const kube::Gvr&, const char*, std::string> parts[] = {
+        {kube::gvr::kSecrets, "Secret ", string_at(store, {"s3", "credentialsSecret"})},
+        {kube::gvr::kSecrets, "Secret ", string_at(store, {"s3", "caSecret"})},
+        {kube::gvr::kSecrets, "Secret ", string_at(store, {"encryptionKeySecret"})},
+        {kube::gvr::kPersistentVolumeClaims, "PersistentVolumeClaim ", string_at(store, {"volume", "claimName"})}};
+    for (const auto& [gvr, kind, name] : parts) {
+      if (name.empty()) continue;
+      const Status found = api_.get(gvr, {key_.ns, name}).status();
+      if (found.code() == Code::kNotFound) return kind + name;
+      if (found.code() != Code::kPermissionDenied) RETURN_IF_ERROR(found);
+    }
+    return std::string();
+  }
+
   Status observe_cluster() {
     cluster_.meta.name_space = key_.ns;
     cluster_.meta.name = key_.name;
@@ -80,6 +104,9 @@ class BackupRound {
     o_.reachable = !snapshot_endpoints(cluster_).empty();
     o_.available = o_.reachable && !cluster_.meta.terminating &&
                    read_condition(*cluster, "QuorumHealthy").progress == plan::Progress::kDone;
+    o_.in_drill = read_condition(*cluster, "Replicating").reason == "Drill";
+    if (const plan::TaskState earlier = read_condition(*cluster, "EarlierData"); earlier.reason == "StoreUnreadable")
+      o_.store_error = earlier.message;
     o_.restoring = cluster_.status.journal.restore.has_value();
     return {};
   }
@@ -90,6 +117,8 @@ class BackupRound {
     const auto within = [&pause](int64_t ms) { pause = pause < 0 ? ms : std::min(pause, ms); };
     for (const plan::Schedule& s : o_.schedules) {
       within(s.next_ms == 0 ? kIdlePeriodMs : std::clamp<int64_t>(s.next_ms - o_.now_ms, 1, kIdlePeriodMs));
+      if (const int64_t retry_ms = plan::retry_time(o_, s); retry_ms > o_.now_ms) within(retry_ms - o_.now_ms);
+      within(s.missing.empty() ? kStorePeriodMs : kMissingPeriodMs);
     }
     for (const plan::Backup& b : o_.backups) {
       if (b.status.state.progress == plan::Progress::kWaiting) within(kBusyPeriodMs);

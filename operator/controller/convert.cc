@@ -58,6 +58,11 @@ plan::Target to_plan(const crd::ClusterSpec& s, const plan::Journal& journal, co
   if (t.bootstrap.mode == plan::BootstrapMode::kDnsSrv) {
     t.bootstrap.cluster_domain = journal.recorded ? journal.target.bootstrap.cluster_domain : defaults.cluster_domain;
   }
+  if (journal.env_secret_changes != 0) {  // The annotation makes the pods outdated.
+    Json pods = crd::json_of(t.pods);
+    pods["annotations"]["fairlead.io/secret-changes"] = std::to_string(journal.env_secret_changes);
+    t.pods = crd::text_of(pods);
+  }
   t.quota_bytes = journal.recorded ? journal.target.quota_bytes : plan::quota_for(t.storage_size_bytes);
   t.grown = journal.recorded && journal.target.grown;
   t.peers = s.tls.mode == crd::TlsMode::kOff ? plan::Transport::kPlain : plan::Transport::kTls;
@@ -79,6 +84,7 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.quota_for_size = plan::quota_for(out.spec.storage_size_bytes);
   out.paused = c.spec.paused;
   out.has_store = !c.spec.store.empty();
+  out.store_id = plan::short_hash(c.spec.store + crd::text_of(c.spec.jobs));
   out.begins_with_restore = c.spec.begins_with_restore;
   out.restores_total_loss = c.spec.restores_total_loss;
   out.restores_earlier_data = c.spec.restore_if_exists || out.restores_total_loss;
@@ -160,6 +166,7 @@ plan::Pod pod_to_plan(const Json& pod, int64_t now_ms) {
   p.gone_by_ms = time_at(pod, {"metadata", "deletionTimestamp"});
   read_start_state(pod, &p);
   p.voter = kube::string_at(pod, {"metadata", "labels", kLabelVoter}) == "true";
+  p.gated = kube::string_at(pod, {"metadata", "annotations", kAnnotationGate}) == "closed";
   p.certificates = kube::string_at(pod, {"metadata", "annotations", kAnnotationCertificates});
   return p;
 }

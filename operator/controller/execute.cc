@@ -12,6 +12,7 @@
 #include "operator/controller/results.h"
 #include "operator/controller/volumes.h"
 #include "operator/plan/plan.h"
+#include "operator/plan/view.h"
 
 namespace fairlead::ops {
 namespace {
@@ -108,7 +109,7 @@ class Executor {
         view_.ipv6,
         a.survivor,
         view_.defaults.image_pull_secrets,
-        static_cast<bool>(journal.cluster_id),
+        journal.cluster_id || plan::begins_new_cluster(journal),
         {},
         journal.target.peers == plan::Transport::kPlain ? "" : view_.observed.certificates.members.resource_version,
         view_.defaults.cluster_domain};
@@ -123,6 +124,10 @@ class Executor {
   Result<Json> run(const plan::MarkPod& a) {
     Json patch = {{"metadata", pod_marks(a.state, a.voter, a.certificates)}};
     patch["metadata"]["uid"] = a.uid;
+    if (a.opens_gate) {
+      RETURN_IF_ERROR(cluster_unchanged());
+      patch["metadata"]["annotations"][kAnnotationGate] = "open";
+    }
     RETURN_IF_ERROR(api_.merge_patch(kube::gvr::kPods, {ns_, a.name}, patch, write_options()).status());
     return Json();
   }
@@ -191,6 +196,9 @@ class Executor {
     const View::Restore& r = view_.restores.at(a.restore);
     return create(gvr::kJobs, restore_job(view_.cluster, view_.parsed, view_.defaults, r.object, r.source, a));
   }
+  Result<Json> run(const plan::CreateListJob& a) {
+    return create(gvr::kJobs, list_job(view_.cluster, view_.parsed, view_.defaults, a.name));
+  }
   Result<Json> run(const plan::DeleteJob& a) {
     RETURN_IF_ERROR(cluster_unchanged());
     RETURN_IF_ERROR(delete_job(api_, {ns_, a.name}, a.uid));
@@ -199,6 +207,11 @@ class Executor {
 
   Result<Json> run(const plan::CreateAgent& a) { return create(kube::gvr::kPods, agent_pod(view_, a)); }
   Result<Json> run(const plan::DeleteAgent& a) { return remove(kube::gvr::kPods, a, false); }
+  Result<Json> run(const plan::DemoteCluster& a) {
+    ASSIGN_OR_RETURN(const member::Target target, target_of(a.via));
+    RETURN_IF_ERROR(members_.demote(target, {a.epoch, a.timeline, a.instance}));
+    return Json();
+  }
   // The operation is read again, because one that has finished must not get another Job.
   Result<Json> run(const plan::CreateRoleJob& a) {
     ASSIGN_OR_RETURN(const auto all, list_referring(api_, gvr::kOperations, kube::key_of(view_.cluster)));

@@ -151,7 +151,9 @@ void JobBuilder::use_bucket(const Json& s3) {
     pass("kmsKeyID", "--s3-sse-kms-key-id=");
   }
   if (const std::string secret = string_at(s3, {"caSecret"}); !secret.empty()) {
-    add({"--s3-ca-file=" + mount_secret("s3", secret) + "/ca.crt"});
+    const std::string file = mount_secret("s3", secret) + "/ca.crt";
+    add({"--s3-ca-file=" + file});
+    share("AWS_CA_BUNDLE", file);
   }
   if (const std::string proxy = string_at(s3, {"proxy"}); !proxy.empty()) {
     set_variable("http_proxy", proxy);

@@ -4,6 +4,7 @@
 
 #include "base/join.h"
 #include "base/planted.h"
+#include "base/text.h"
 #include "operator/controller/job_builder.h"
 #include "operator/controller/objects.h"
 #include "operator/plan/plan.h"
@@ -19,12 +20,31 @@ std::string below(std::string folder, std::string path) {
   return path.empty() ? folder : folder + "/" + path;
 }
 
+constexpr std::string_view kRestoreIdsNote = "restoreIDs=";
+
+// Earlier releases reject the flags --note and --ancestry.
+bool has_current_flags(const crd::Cluster& cluster) {
+  const std::string& version = cluster.status.fairlead_version;
+  return !version.empty() && !version.starts_with("0.1.") && !version.starts_with("0.2.");
+}
+
+// Has as many of the newest IDs as fit.
+std::string note_of(const std::vector<std::string>& restore_ids) {
+  constexpr size_t kNoteBytesMax = 1024;
+  std::vector<std::string> kept = restore_ids;
+  while (kRestoreIdsNote.size() + join(kept, ",").size() > kNoteBytesMax) kept.erase(kept.begin());
+  return std::string(kRestoreIdsNote) + join(kept, ",");
+}
+
 void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
   const bool safety = !string_at(backup, {"metadata", "labels", kLabelRestore}).empty();
   const std::string folder = cluster.meta.name_space + "/" + cluster.meta.name + (safety ? ".safety" : "");
   job.add({"save", "--endpoints=" + join(snapshot_endpoints(cluster), ","), "--dial-timeout=10s",
            "--to=" + store_url(at(backup, {"status", "store"}), folder),
            "--name=" + (PLANTED(kOperatorBackupsByName) ? cluster.meta.name : founding_uid(cluster))});
+  if (const std::vector<std::string>& ids = cluster.status.journal.restore_ids;
+      !ids.empty() && has_current_flags(cluster))
+    job.add({"--note=" + note_of(ids)});
   if (uses_client_tls(cluster)) job.use_certificates("tls", plan::certificates_name(cluster.meta.name), "--");
 }
 
@@ -88,12 +108,57 @@ Json backup_job(const Json& backup, plan::Task task, const crd::Cluster& cluster
   return object;
 }
 
+Json list_job(const Json& owner, const crd::Cluster& cluster, const Defaults& defaults, const std::string& name) {
+  constexpr int64_t kTimeoutSeconds = 3600;
+  JobBuilder job(cluster, defaults, plan::Task::kList);
+  Json store = crd::json_of(cluster.spec.store);
+  const std::string url = store_url(store, cluster.meta.name_space + "/" + cluster.meta.name);
+  if (cluster.status.journal.store_check.by_restore) {
+    job.add({"snapshot", "restore", url, "--backup-name=*", "--data-dir=/scratch/data"});
+    job.mount("scratch", "/scratch", {{"emptyDir", Json::object()}}, false);
+  } else {
+    job.add({"snapshot", "list", url});
+    store.erase("encryptionKeySecret");
+  }
+  job.use_store(store);
+  return job.finish(name, owner, kTimeoutSeconds);
+}
+
+Json requested_list_job(const Json& operation, const crd::Cluster& cluster, const Defaults& defaults) {
+  constexpr int64_t kTimeoutSeconds = 600;
+  JobBuilder job(cluster, defaults, plan::Task::kList);
+  Json store = crd::json_of(cluster.spec.store);
+  store.erase("encryptionKeySecret");
+  std::string path = string_at(operation, {"spec", "listBackups", "path"});
+  if (path.empty()) path = cluster.meta.name_space + "/" + cluster.meta.name;
+  job.add({"snapshot", "list", store_url(store, path == "." ? "" : path), "--write-out=table"});
+  job.use_store(store);
+  Json object =
+      job.finish(plan::child_name(cluster.meta.name, "backups", kube::uid_of(operation)), operation, kTimeoutSeconds);
+  object["spec"]["template"]["metadata"]["labels"]["fairlead.io/operation-uid"] = kube::uid_of(operation);
+  return object;
+}
+
+std::vector<std::string> restore_ids_in_note(const std::string& note) {
+  constexpr size_t kIdBytesMax = 63;
+  if (!note.starts_with(kRestoreIdsNote)) return {};
+  std::vector<std::string> ids = split(note.substr(kRestoreIdsNote.size()), ',');
+  std::erase_if(ids, [](const std::string& id) { return id.size() > kIdBytesMax; });
+  return ids;
+}
+
+bool knows_own_line(const crd::Cluster& cluster) {
+  return !cluster.status.journal.ancestry.empty() && has_current_flags(cluster) && !PLANTED(kOperatorRestoresAnyLine);
+}
+
 Json restore_job(const Json& owner, const crd::Cluster& cluster, const Defaults& defaults, const Json& restore,
                  const RestoreSource& source, const plan::CreateRestoreJob& action) {
   JobBuilder job(cluster, defaults, plan::Task::kRestore);
   job.add({"snapshot"});
   if (source.claim.empty()) {
     job.add({"restore", source.url, "--backup-name=*", "--skip-damaged"});
+    const bool automatic = string_at(kube::controller_of(restore), {"uid"}) == cluster.meta.uid;
+    if (automatic && knows_own_line(cluster)) job.add({"--ancestry=" + cluster.status.journal.ancestry});
     job.use_store(source.store);
     for (const auto& [field, flag] :
          {std::pair{"time", "--to-time="}, {"revision", "--to-rev="}, {"timeline", "--timeline="}})

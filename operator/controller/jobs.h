@@ -33,6 +33,16 @@ std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster);
 // The backup's status must contain the store. If the cluster was deleted, `cluster` has only a namespace and a name.
 kube::Json backup_job(const kube::Json& backup, plan::Task task, const crd::Cluster& cluster, const Defaults& defaults);
 
+// Builds the Job that looks for the backups of earlier clusters with this name. `owner` is the FairleadCluster.
+kube::Json list_job(const kube::Json& owner, const crd::Cluster& cluster, const Defaults& defaults,
+                    const std::string& name);
+// Builds the Job of a FairleadOperation with listBackups.
+kube::Json requested_list_job(const kube::Json& operation, const crd::Cluster& cluster, const Defaults& defaults);
+// A backup's note records the IDs of the restores that its data has been through.
+std::vector<std::string> restore_ids_in_note(const std::string& note);
+// Whether an automatic restore can name the cluster's line of timelines.
+bool knows_own_line(const crd::Cluster& cluster);
+
 struct RestoreSource {
   kube::Json store;
   std::string url;    // location of the snapshot in `store`

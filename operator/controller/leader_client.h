@@ -36,6 +36,11 @@ class LeaderClient : public member::Client {
     RETURN_IF_ERROR(api_.permit());
     return members_->set_auth(voter, password);
   }
+  plan::SourceState ask_source(const member::Source& source) override { return members_->ask_source(source); }
+  Status demote(const member::Target& voter, const member::Demotion& demotion) override {
+    RETURN_IF_ERROR(api_.permit());
+    return members_->demote(voter, demotion);
+  }
   std::string archiver_status(const member::Target& pod) override {
     const auto deadline = http::Clock::now() + std::chrono::milliseconds(member::kCallTimeoutMs);
     return http::Client()

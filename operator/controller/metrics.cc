@@ -16,6 +16,8 @@ void add_agents(const kube::ObjectKey& cluster, const ClusterFacts& f, prometheu
   };
   if (f.replication.role == plan::Role::kStandby)
     set("fairlead_operator_replication_lag_seconds", "Age of a standby's data.", f.replication.lag_ms);
+  if (f.conditions.contains("PairHealthy"))
+    set("fairlead_operator_two_primaries", "1 if a cluster and its source both accept writes.", f.two_primaries ? 1000 : 0);
   if (!f.archive || f.archive->last_ms == 0) return;
   set("fairlead_operator_archive_first_timestamp_seconds", "First recoverable time.", f.archive->first_ms);
   set("fairlead_operator_archive_last_timestamp_seconds", "Last recoverable time.", f.archive->last_ms);

@@ -215,6 +215,18 @@ Json volume(const char* name, const std::string& member) {
   return {{"name", name}, {"persistentVolumeClaim", {{"claimName", plan::volume_name(member)}}}};
 }
 
+// An image that lacks the flag only logs a warning about the variable.
+void add_closed_gate(Json& pod) {
+  const std::string folder = "/etc/fairlead/gate";
+  const std::string field = std::string("metadata.annotations['") + kAnnotationGate + "']";
+  const Json file = {{"path", "state"}, {"fieldRef", {{"apiVersion", "v1"}, {"fieldPath", field}}}};
+  pod["metadata"]["annotations"][kAnnotationGate] = "closed";
+  pod["spec"]["volumes"].push_back({{"name", "gate"}, {"downwardAPI", {{"items", Json::array({file})}}}});
+  Json& container = pod["spec"]["containers"][0];
+  container["volumeMounts"].push_back({{"name", "gate"}, {"mountPath", folder}, {"readOnly", true}});
+  container["env"].push_back({{"name", "ETCD_FAIRLEAD_PRIMARY_GATE_FILE"}, {"value", folder + "/state"}});
+}
+
 Json anti_affinity(const Json& cluster) {
   const Json term = {{"topologyKey", "kubernetes.io/hostname"},
                      {"labelSelector", {{"matchLabels", {{kLabelCluster, kube::name_of(cluster)}}}}}};
@@ -430,6 +442,7 @@ Json pod_object(const Json& cluster, const Json& member, const plan::Journal& re
         restorer(kube::namespace_of(cluster), kube::name_of(cluster), name, journal));
     spec["volumes"].push_back(volume("survivor", settings.survivor));
   }
+  if (journal.gate != plan::Gate::kOpen) add_closed_gate(p);
   apply_pod_settings(crd::json_of(journal.target.pods), p);
   // The autoscaler does not know this pod's controller. It still respects the disruption budget.
   p["metadata"]["annotations"].emplace("cluster-autoscaler.kubernetes.io/safe-to-evict", "true");

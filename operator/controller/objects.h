@@ -30,7 +30,9 @@ inline constexpr const char* kLabelVoters = "fairlead.io/voters";  // plan::Volu
 inline constexpr const char* kLabelInstance = "app.kubernetes.io/instance";
 inline constexpr const char* kAnnotationImage = "fairlead.io/image";  // admission may rewrite that of the container
 inline constexpr const char* kAnnotationGrowRequested = "fairlead.io/grow-requested";
-// On the peer Service, where an adoption finds them.
+// "closed" or "open", on pods that were created while the cluster's role was undecided. The server reads it from a file.
+inline constexpr const char* kAnnotationGate = "fairlead.io/primary-gate";
+// On the peer Service, the claims and retained PersistentVolumes, where a later cluster of this name finds them.
 inline constexpr const char* kAnnotationRestoreIds = "fairlead.io/restore-ids";
 inline constexpr const char* kAnnotationTemplate = "fairlead.io/template";
 // What a volume was asked for with: an admission webhook may have made something else of it.

@@ -14,6 +14,7 @@
 #include "operator/controller/requests.h"
 #include "operator/controller/restores.h"
 #include "operator/controller/results.h"
+#include "operator/controller/source.h"
 #include "operator/controller/volumes.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
@@ -101,7 +102,7 @@ Status observe_small_objects(kube::Api& api, const ObjectKey& key, View* view) {
   if (peer) {
     note_orphan(kube::gvr::kServices, *peer, view);
     const std::string ids = kube::string_at(*peer, {"metadata", "annotations", kAnnotationRestoreIds});
-    if (!ids.empty()) o.earlier.restore_ids = split(ids, ',');
+    for (const std::string& id : split(ids, ',')) o.earlier.restore_ids.push_back(id);
     const Json& families = kube::at(*peer, {"spec", "ipFamilies"});  // the first one is that of the pods' podIP
     view->ipv6 = families.is_array() && !families.empty() && families[0] == "IPv6";
   }
@@ -189,7 +190,7 @@ bool is_corrupt(const member::Answer& answer) {
 // Of the cluster before a lost quorum was recovered: what it says is about another cluster.
 bool is_of_old_cluster(const plan::Journal& journal, const std::string& name) {
   return std::any_of(journal.former.begin(), journal.former.end(),
-                     [&](const plan::FormerMember& f) { return f.keep_volume && f.name == name; });
+                     [&](const plan::FormerMember& f) { return (f.keep_volume || f.scratch) && f.name == name; });
 }
 
 // An operator from before TLS was here, and left out of the record what it does not know. What runs has it.
@@ -310,6 +311,7 @@ void ask_members(member::Client& members, View* view) {
     e.corrupt = is_corrupt(a);
     for (const std::string& error : a.errors) e.no_space |= error.find("alarm:NOSPACE") != std::string::npos;
     e.space_used_percent = a.space_used_percent;
+    e.history_percent = a.history_percent;
     e.fairlead_version = a.fairlead_version;
   }
   o.member_list.asked = round.list.asked;
@@ -333,6 +335,7 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   o.cluster = to_plan(view->parsed, options.defaults);
   o.cluster.ignores_earlier_data =
       kube::string_at(view->cluster, {"metadata", "annotations", "fairlead.io/ignore-earlier-data"}) == "true";
+  o.cluster.confirmation = kube::string_at(view->cluster, {"metadata", "annotations", "fairlead.io/confirm-primary"});
   o.cluster.deleted_ms = time_at(view->cluster, {"metadata", "deletionTimestamp"});
   view->parsed.status.operator_lease = options.defaults.lease;
   view->defaults = std::move(options.defaults);
@@ -370,6 +373,9 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   RETURN_IF_ERROR(observe_certificates(api, key, view));
   RETURN_IF_ERROR(observe_requests(api, key, view));
   RETURN_IF_ERROR(observe_restores(api, key, view));
+  RETURN_IF_ERROR(observe_source_secrets(api, view));
+  ask_source(members, view);
+  ASSIGN_OR_RETURN(o.env_secrets, read_env_secrets(api, key.ns, crd::json_of(view->parsed.spec.target.pods)));
   RETURN_IF_ERROR(observe_agents(api, key, view));
   RETURN_IF_ERROR(observe_registry(api, members, key, view));
   choose_targets(pods, view);

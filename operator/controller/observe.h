@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "operator/controller/defaults.h"
 #include "operator/controller/jobs.h"
+#include "operator/controller/pod_secrets.h"
 #include "operator/crd/types.h"
 #include "operator/kube/api.h"
 #include "operator/member/member.h"
@@ -32,6 +33,8 @@ struct View {
   std::map<std::string, kube::Json> requests;  // FairleadOperations by name
   std::vector<member::Target> targets;         // the members that were asked
   member::Target archiver;                     // has no endpoint unless the pod runs
+  member::Source source;                       // has no endpoints unless it can be asked
+  std::map<plan::Task, SecretVersions> agent_secrets;
   struct Restore {
     kube::Json object;
     RestoreSource source;

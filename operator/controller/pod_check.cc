@@ -12,13 +12,6 @@ namespace {
 
 using kube::at;
 
-double thousandths(std::string quantity) {
-  const bool milli = quantity.ends_with('m');
-  if (milli) quantity.pop_back();
-  const Result<int64_t> value = crd::parse_quantity(quantity);
-  return value.is_ok() ? static_cast<double>(*value) * (milli ? 1 : 1000) : 0;
-}
-
 // Parses one part of "exceeded quota: q, requested: pods=1,cpu=100m, used: pods=3,cpu=1, limited: pods=3,cpu=1".
 std::map<std::string, double> quota_amounts(const std::string& text, const std::string& part) {
   std::map<std::string, double> amounts;
@@ -78,6 +71,13 @@ Status dry_run(kube::Api& api, const Json& old_pod, View* view) {
 }
 
 }  // namespace
+
+double thousandths(std::string quantity) {
+  const bool milli = quantity.ends_with('m');
+  if (milli) quantity.pop_back();
+  const Result<int64_t> value = crd::parse_quantity(quantity);
+  return value.is_ok() ? static_cast<double>(*value) * (milli ? 1 : 1000) : 0;
+}
 
 bool fits_quota_without(const std::string& rejection, const Json& old_pod) {
   if (rejection.find("exceeded quota: ") == std::string::npos) return false;

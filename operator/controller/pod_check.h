@@ -17,4 +17,7 @@ Status check_pods(kube::Api& api, const std::vector<kube::Json>& pods, View* vie
 // comes from a quota that would admit the new pod after `old_pod` is deleted.
 bool fits_quota_without(const std::string& rejection, const kube::Json& old_pod);
 
+double thousandths(
+    std::string quantity);  // Parses a quantity such as "250m" or "1Gi". It returns 0 for an invalid one.
+
 }  // namespace fairlead::ops

@@ -9,7 +9,9 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/requests.h"
 #include "operator/controller/restores.h"
+#include "operator/controller/source.h"
 #include "operator/plan/plan.h"
+#include "operator/plan/view.h"
 
 namespace fairlead::ops {
 namespace {
@@ -21,12 +23,13 @@ bool is_news(const plan::Decision& decision, const plan::Journal& before) {
   const plan::Change& change = decision.action->change;
   if (const auto* record = std::get_if<plan::WriteJournal>(&change)) {
     return record->journal.operation != before.operation || record->journal.cluster_id != before.cluster_id ||
-           record->journal.target.replicas != before.target.replicas || record->journal.move != before.move;
+           record->journal.target.replicas != before.target.replicas || record->journal.move != before.move ||
+           record->journal.gate != before.gate;
   }
   return std::holds_alternative<plan::CreatePod>(change) || std::holds_alternative<plan::DeletePod>(change) ||
          std::holds_alternative<plan::MoveLeader>(change) || std::holds_alternative<plan::DeleteVolume>(change) ||
          std::holds_alternative<plan::CreateRestore>(change) || std::holds_alternative<plan::CreateBackup>(change) ||
-         decision.action->reason == "VolumesKept";
+         std::holds_alternative<plan::DemoteCluster>(change) || decision.action->reason == "VolumesKept";
 }
 
 bool is_record(const plan::Change& change) { return std::holds_alternative<plan::WriteJournal>(change); }
@@ -77,9 +80,10 @@ const crd::Condition* find(const crd::ClusterStatus& status, std::string_view ty
 int64_t resync_period_ms(const View& view) {
   const crd::ClusterSpec& spec = view.parsed.spec;
   bool polls = !spec.root_secret.empty() || !spec.tls.secret_name.empty() || !spec.tls.issuer.name.empty();
+  polls |= spec.replication || spec.continuous || !view.observed.cluster.journal.env_secrets.empty();
   for (const crd::Condition& c : view.parsed.status.conditions)
     polls |= c.reason == "SharedNode" || c.reason == "SharedZone" || c.reason == "ProtectionMissing" ||
-             c.reason == "StartedEmpty";
+             c.reason == "StartedEmpty" || c.reason == "StoreUnreadable";
   return polls ? kPollPeriodMs : kResyncPeriodMs;
 }
 
@@ -177,6 +181,7 @@ bool Reconciler::still_settled(uint64_t events, const Memory& memory) {
   }
   View view = *memory.settled;
   view.observed.now_ms = now_ms;
+  ask_source(members_, &view);
   ask_members(members_, &view);
   const plan::Decision decision = plan::plan(view.observed);
   if (decision.action) return false;
@@ -237,7 +242,7 @@ Outcome Reconciler::round(const kube::ObjectKey& key, uint64_t events, Memory* m
   const Status reported = report(view, cluster, status, decision, memory);
   if (outcome.status.is_ok() && !reported.is_ok()) outcome.status = reported;
   const bool settled = outcome.status.is_ok() && !decision.action && decision.report.requests.empty() &&
-                       outcome.requeue_after_ms == kSettledPeriodMs;
+                       outcome.requeue_after_ms == kSettledPeriodMs && !plan::store_is_unchecked(view.observed.cluster);
   if (const Json& live = kube::at(view.cluster, {"status"});
       settled && live.is_object() && equal_but_sizes(live, crd::to_json(status))) {
     memory->settled = seen;
@@ -330,6 +335,8 @@ Status Reconciler::report(const View& view, const Json& cluster, const crd::Clus
   memory->facts.members_healthy = status.ready_replicas;
   memory->facts.replication = status.replication;
   memory->facts.archive = status.archive;
+  const crd::Condition* pair = find(status, "PairHealthy");
+  memory->facts.two_primaries = pair != nullptr && pair->reason == "TwoPrimaries";
   memory->facts.conditions.clear();
   for (const crd::Condition& c : status.conditions) memory->facts.conditions[c.type] = c.status;
 
@@ -380,13 +387,14 @@ void Reconciler::tell_transitions(const Json& cluster, const crd::ClusterStatus&
                                          {"SpecAccepted", "False"},
                                          {"SpaceAvailable", "False"},
                                          {"VolumesProtected", "False"},
-                                         {"EarlierData", "True"}};
+                                         {"EarlierData", "True"},
+                                         {"PairHealthy", "False"}};
   for (const Watched& w : kWatched) {
     const crd::Condition* now = find(after, w.type);
     const crd::Condition* then = find(before, w.type);
     if (now == nullptr) continue;
     const bool changed = then == nullptr || then->status != now->status || then->reason != now->reason;
-    if (!changed || now->reason == "NotRequested") continue;
+    if (!changed || now->reason == "NotRequested" || now->reason == "StandbySeeding") continue;
     // While a cluster forms, nothing answers yet: no news.
     const bool expected = !after.journal.cluster_id && std::string_view(w.type) == "Available";
     if (now->status == w.bad && !expected) {

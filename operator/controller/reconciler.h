@@ -44,6 +44,7 @@ struct ClusterFacts {
   int members = 0;
   int members_healthy = 0;
   plan::ReplicationState replication;
+  bool two_primaries = false;
   std::optional<plan::ArchiveState> archive;
 };
 

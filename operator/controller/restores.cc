@@ -58,7 +58,8 @@ Result<TaskState> find_source(kube::Api& api, const View& view, const Json& give
   q->newest = path.empty();
   if (q->newest) {
     const bool any_uid = q->allow_other_cluster || view.parsed.status.journal.members.empty() ||
-                         (q->automatic && !plan::predecessor(view.observed.cluster).empty());
+                         (q->automatic && !plan::predecessor(view.observed.cluster).empty()) ||
+                         (!q->automatic && is_condition_true(view.cluster, "EarlierData"));
     path = cluster.name_space + "/" + cluster.name + (any_uid ? "" : "/" + founding_uid(view.parsed));
   }
   source->url = store_url(source->store, path);
@@ -83,11 +84,14 @@ Status observe_restore(kube::Api& api, const Json& object, View* view) {
   return {};
 }
 
-// Returns the name of the final or safety backup that the cluster waits for, if any.
-std::string awaited_backup(const plan::Cluster& cluster) {
+// Returns the name of the backup that a deletion or a restore waits for, if any.
+std::string awaited_backup(const View& view) {
+  const plan::Cluster& cluster = view.observed.cluster;
   if (cluster.terminating) return cluster.has_store ? plan::final_backup_name(cluster) : "";
   const std::optional<plan::Restore>& restore = cluster.journal.restore;
-  return restore && restore->snapshot ? plan::safety_backup_name(cluster.name, *restore) : "";
+  if (restore) return restore->snapshot ? plan::safety_backup_name(cluster.name, *restore) : "";
+  const std::optional<plan::LastRestore>& last = cluster.journal.last_restore;
+  return last && view.restores.contains(last->name) ? plan::restored_backup_name(cluster.name, *last) : "";
 }
 
 }  // namespace
@@ -98,12 +102,13 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   for (const Json& restore : restores) RETURN_IF_ERROR(observe_restore(api, restore, view));
   const plan::Journal& journal = o.cluster.journal;
   const auto scratch = [](const plan::FormerMember& f) { return f.scratch; };
-  if (journal.restore || (journal.operation && journal.operation->kind == plan::OperationKind::kRestore) ||
+  if (journal.restore || journal.store_check.attempts != 0 || (o.cluster.has_store && journal.store_check.pending) ||
+      (journal.operation && journal.operation->kind == plan::OperationKind::kRestore) ||
       std::any_of(journal.former.begin(), journal.former.end(), scratch)) {
     ASSIGN_OR_RETURN(o.jobs, observe_jobs(api, cluster, o.now_ms));
     std::erase_if(o.jobs, [&](const plan::Job& job) { return job.owner_uid != o.cluster.uid; });
   }
-  if (const std::string name = awaited_backup(o.cluster); !name.empty()) {
+  if (const std::string name = awaited_backup(*view); !name.empty()) {
     const Result<Json> backup = api.get(gvr::kBackups, {cluster.ns, name});
     if (backup.is_ok()) o.backup = task_state_of(*backup);
     // An outdated RBAC role also denies creating the backup, which is reported instead.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "operator/controller/container_status.h"
 #include "operator/controller/jobs.h"
 #include "operator/controller/objects.h"
@@ -19,6 +20,27 @@ using plan::TaskState;
 constexpr const char* kComplete = "Complete";
 constexpr const char* kFailed = "Failed";
 
+uint64_t timeline_in(const Json& result) {
+  return parse_integer<uint64_t>(string_at(result, {"timeline"}), 16).value_or(0);
+}
+
+// Reads the result of `snapshot list`, or that of the test restore which replaces it on earlier images.
+void read_listing(const Json& result, plan::Job* job) {
+  job->listed = result.contains("histories") || job->snapshot.restored;
+  if (job->snapshot.restored && job->snapshot.revision > 1) job->histories.push_back(job->snapshot);
+  for (const Json& history : at(result, {"histories"})) {
+    plan::Snapshot& found = job->histories.emplace_back();
+    found.cluster_uid = string_at(history, {"name"});
+    found.time_ms = time_at(history, {"time"});
+    found.revision = int_at(history, {"revision"});
+    found.timeline = timeline_in(history);
+  }
+  job->restore_ids = restore_ids_in_note(string_at(result, {"note"}));
+  job->state = {Progress::kDone, kComplete, ""};
+  if (job->histories.empty() && int_at(result, {"unreadable"}) != 0)
+    job->state = {Progress::kFailed, "JobFailed", "some objects in the store cannot be read"};
+}
+
 // Parses the contents of fairleadctl's --result-file.
 void read_result(const Json& result, plan::Job* job) {
   const Json& restored = at(result, {"restored"});
@@ -32,7 +54,9 @@ void read_result(const Json& result, plan::Job* job) {
                    .restored = restored.is_object(),
                    .keys = int_at(restored, {"keys"}),
                    .hash = int_at(restored, {"hash"}),
-                   .skipped = int_at(restored, {"skipped"})};
+                   .skipped = int_at(restored, {"skipped"}),
+                   .timeline = timeline_in(result)};
+  if (job->task == plan::Task::kList) return read_listing(result, job);
   job->data_bytes = int_at(restored, {"bytes"});
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});
   job->has_v2 = int_at(restored, {"v2Index"}) > 0;

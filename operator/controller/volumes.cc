@@ -1,5 +1,6 @@
 #include "operator/controller/volumes.h"
 
+#include "base/join.h"
 #include "base/text.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/nodes.h"
@@ -28,6 +29,16 @@ Json protection_labels(const Json& claim) {
   return labels;
 }
 
+const Json& restore_ids_of(const Json& object) {
+  return at(object, {"metadata", "annotations", kAnnotationRestoreIds});
+}
+
+std::vector<std::string> read_restore_ids(const Json& object) {
+  const Json& ids = restore_ids_of(object);
+  return ids.is_string() && !ids.get<std::string>().empty() ? split(ids.get<std::string>(), ',')
+                                                            : std::vector<std::string>();
+}
+
 // Verifies the binding, because any user of the namespace can set a claim's volumeName.
 Result<Json> bound_volume(kube::Api& api, const Json& claim) {
   const std::string name = string_at(claim, {"spec", "volumeName"});
@@ -45,6 +56,7 @@ plan::VolumeLabels read_volume_labels(const Json& claim) {
   plan::VolumeLabels out{.retained = labels.contains(kLabelRetained), .prunable = labels.contains(kLabelInstance)};
   out.peers = transport_of(string_at(labels, {kLabelPeers}));
   out.voters = parse_integer<int>(string_at(labels, {kLabelVoters})).value_or(out.voters);
+  out.restore_ids = read_restore_ids(claim);
   return out;
 }
 
@@ -54,7 +66,10 @@ Json volume_labels_patch(const plan::LabelVolume& a) {
                        {kLabelPeers, protocol_of(a.labels.peers)},
                        {kLabelRetained, a.labels.retained ? Json("true") : Json()},
                        {kLabelVoters, a.labels.voters < 0 ? Json() : Json(std::to_string(a.labels.voters))}};
-  return {{"metadata", {{"uid", a.uid}, {"resourceVersion", a.resource_version}, {"labels", labels}}}};
+  Json patch = {{"metadata", {{"uid", a.uid}, {"resourceVersion", a.resource_version}, {"labels", labels}}}};
+  if (!a.labels.restore_ids.empty())
+    patch["metadata"]["annotations"][kAnnotationRestoreIds] = join(a.labels.restore_ids, ",");
+  return patch;
 }
 
 Status observe_persistent_volumes(kube::Api& api, const std::vector<Json>& claims, View* view) {
@@ -74,6 +89,7 @@ Status observe_persistent_volumes(kube::Api& api, const std::vector<Json>& claim
     v.backing.name = kube::name_of(*volume);
     v.backing.marked = at(*volume, {"metadata", "annotations"}).contains(kAnnotationPolicy);
     v.backing.current = labels == at(*volume, {"metadata", "labels"}) &&
+                        (v.labels.restore_ids.empty() || restore_ids_of(*volume) == restore_ids_of(claims[i])) &&
                         string_at(*volume, {"spec", "persistentVolumeReclaimPolicy"}) == "Retain";
     if (!stuck) continue;
     ASSIGN_OR_RETURN(v.backing.deleted_node, deleted_node_of(api, *volume));
@@ -90,11 +106,13 @@ Status protect_volume(kube::Api& api, const std::string& ns, const plan::Protect
   if (original.is_null()) original = at(volume, {"spec", "persistentVolumeReclaimPolicy"});
   if (!a.protect)
     for (Json& value : labels) value = nullptr;
-  const Json patch = {{"metadata",
-                       {{"resourceVersion", kube::resource_version_of(volume)},
-                        {"labels", labels},
-                        {"annotations", {{kAnnotationPolicy, a.protect ? original : Json()}}}}},
-                      {"spec", {{"persistentVolumeReclaimPolicy", a.protect ? Json("Retain") : original}}}};
+  Json patch = {{"metadata",
+                 {{"resourceVersion", kube::resource_version_of(volume)},
+                  {"labels", labels},
+                  {"annotations", {{kAnnotationPolicy, a.protect ? original : Json()}}}}},
+                {"spec", {{"persistentVolumeReclaimPolicy", a.protect ? Json("Retain") : original}}}};
+  if (const Json& ids = restore_ids_of(claim); !ids.is_null())
+    patch["metadata"]["annotations"][kAnnotationRestoreIds] = ids;
   return api.merge_patch(kube::gvr::kPersistentVolumes, kube::key_of(volume), patch, {kFieldManager, ""}).status();
 }
 
@@ -123,10 +141,12 @@ Status observe_earlier_data(kube::Api& api, const kube::ObjectKey& cluster, View
       cluster_selector(cluster.name) + "," + kLabelNamespace + "=" + cluster.ns + "," + kLabelClusterUid + "!=" + own;
   const Result<kube::ObjectList> volumes = api.list(kube::gvr::kPersistentVolumes, options);
   if (!volumes.is_ok()) return is_missing_or_forbidden(volumes.status()) ? Status() : volumes.status();
-  for (const Json& volume : volumes->items)
+  for (const Json& volume : volumes->items) {
+    for (const std::string& id : read_restore_ids(volume)) earlier.restore_ids.push_back(id);
     if (string_at(volume, {"status", "phase"}) != "Bound" &&
         plan::find_volume(view->observed, string_at(volume, {"spec", "claimRef", "name"})) == nullptr)
       earlier.persistent_volume = kube::name_of(volume);
+  }
   return {};
 }
 

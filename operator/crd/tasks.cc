@@ -18,12 +18,17 @@ void map_fields(Fields& f, plan::Request& q) {
   if (!f.input("spec.rotateCertificates").is_null()) q.kind = kRotateCertificates;
   for (const auto& [kind, key] : {std::pair{kSwitchover, "spec.switchover.timeline"},
                                   {kAbortSwitchover, "spec.abortSwitchover.timeline"},
-                                  {kPromote, "spec.promote.timeline"}}) {
+                                  {kPromote, "spec.promote.timeline"},
+                                  {kDrill, "spec.drill.timeline"}}) {
     f.hex_id(key, q.timeline);
     if (!f.input(key).is_null()) q.kind = kind;
   }
   f.seconds("spec.switchover.timeoutSeconds", q.timeout_ms);
   f.field("spec.switchover.sourceIsolated", q.source_isolated);
+  f.field("spec.promote.sourceIsolated", q.source_isolated);
+  f.hex_id("spec.reseed.clusterID", q.cluster_id);
+  if (!f.input("spec.listBackups").is_null()) q.kind = kListBackups;
+  if (!f.input("spec.reseed").is_null()) q.kind = kReseed;
   f.time("metadata.creationTimestamp", q.created_ms);
   f.seconds("spec.ttlSecondsAfterFinished", q.kept_ms);
 }
@@ -37,6 +42,7 @@ void map_fields(Fields& f, plan::Snapshot& s) {
   f.field("storedSize", s.stored_bytes);
   f.field("sha256", s.sha256);
   f.field("skipped", s.skipped);
+  f.hex_id("timeline", s.timeline);
   s.restored |= !f.input("keys").is_null();
   if (!s.restored) return;
   f.field("keys", s.keys, Emit::kAlways);

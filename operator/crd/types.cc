@@ -10,7 +10,7 @@ namespace {
 
 // Each list of names is in the order of its enum.
 constexpr std::array kBootstrapModes = {"Static", "Discovery", "DNSSRV", "JoinExisting", "Restore"};
-constexpr std::array kOperationKinds = {"AddMember", "RemoveMember", "RecoverQuorum", "Restore"};
+constexpr std::array kOperationKinds = {"AddMember", "RemoveMember", "RecoverQuorum", "Restore", "Reseed"};
 constexpr std::array kTlsModes = {"Off", "Auto", "Secret", "CertManager"};
 
 // plan::Bootstrap stores a v2 discovery URL as both the token and the only endpoint.
@@ -222,6 +222,16 @@ static void map_fields(Fields& f, plan::Move& move) {
   f.field("nodes", move.nodes, Emit::kAlways);
 }
 
+static void map_fields(Fields& f, plan::StoreCheck& c) {
+  f.field("pending", c.pending);
+  f.field("byRestore", c.by_restore);
+  f.field("attempts", c.attempts);
+  f.field("error", c.error);
+  f.field("generation", c.generation);
+  f.time("retryTime", c.retry_ms);
+  f.field("found", c.found);
+}
+
 static void map_fields(Fields& f, plan::Journal& j) {
   f.field("token", j.token, Emit::kAlways);
   j.recorded = !j.token.empty();
@@ -241,6 +251,14 @@ static void map_fields(Fields& f, plan::Journal& j) {
   f.field("previousImage", j.previous_image);
   f.field("restoreIDs", j.restore_ids);
   f.hex_id("lostTimeline", j.lost_timeline);
+  f.choice("gate", j.gate, std::array{"Open", "UntilStandby", "UntilChecked"}, Emit::kIfSet);
+  f.field("sourceChecks", j.source_checks);
+  f.field("seeded", j.seeded);
+  f.field("reseededBy", j.reseeded_by);
+  f.field("ancestry", j.ancestry);
+  f.field("storeCheck", j.store_check);
+  f.field("envSecrets", j.env_secrets);
+  f.field("envSecretChanges", j.env_secret_changes);
 }
 
 // ---- status ----

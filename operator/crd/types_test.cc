@@ -149,7 +149,7 @@ TEST(Types, ABrokenIntentIsRefusedNotGuessed) {
   object["status"] = {{"intent", {{"token", "t"}, {"operation", {{"kind", "Upgrade"}}}}}};
   EXPECT_EQ(parse_cluster(object).status().message(),
             "status.intent.operation.kind: unsupported value \"Upgrade\" (supported: AddMember, RemoveMember, "
-            "RecoverQuorum, Restore); it may need a newer operator");
+            "RecoverQuorum, Restore, Reseed); it may need a newer operator");
 }
 
 TEST(Types, OnlyTheControllerOwnerCounts) {

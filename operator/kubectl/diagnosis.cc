@@ -66,7 +66,8 @@ bool is_abnormal(const Json& one) {
 
 std::string schedule_problem(const Json& schedule) {
   for (const char* type : {"Ready", "LastBackupSucceeded", "RestoreVerified"})
-    if (is_abnormal(condition(schedule, type))) return explanation(schedule, type);
+    if (const Json& one = condition(schedule, type); is_abnormal(one) && string_at(one, {"reason"}) != "BackupFailed")
+      return explanation(schedule, type);
   return "";
 }
 
@@ -88,7 +89,7 @@ std::optional<Diagnosis> diagnose(const Target& target) {
                      "docs/kubernetes/clusters.md#change-the-size"};
   }
   for (const char* type :
-       {"Stalled", "Ready", "EarlierData", "SpaceAvailable", "SpecAccepted", "Replicating", "Archiving"})
+       {"Stalled", "Ready", "EarlierData", "SpaceAvailable", "SpecAccepted", "Replicating", "Archiving", "PairHealthy"})
     if (is_abnormal(condition(target.cluster, type))) return explain(target, type);
   const Result<Objects> schedules = target.list(kSchedules);
   for (const Json& schedule : schedules.is_ok() ? *schedules : Objects()) {

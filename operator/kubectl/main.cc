@@ -170,6 +170,8 @@ void add_verbs(CLI::App& app, Command& c) {
   add_verb(app, c, "members", members, "List the members");
   add_ui_flags(add_verb(app, c, "ui", ui, "Open the web console through a port forward"), c.options.ui);
   add_backup_flags(add_verb(app, c, "backup", backup, "Take a backup"), c.options);
+  add_text(add_verb(app, c, "backups", backups, "List the backup store, including earlier clusters of this name"),
+           "--path", c.options.restore.path, "Directory to list, relative to the store's prefix, or . for all of it");
   add_restore_flags(add_verb(app, c, "restore", restore, "Replace the data with a backup"), c.options);
   add_move_leader_flags(add_verb(app, c, "move-leader", move_leader, "Transfer leadership to another member"),
                         c.options);
@@ -181,6 +183,14 @@ void add_verbs(CLI::App& app, Command& c) {
   CLI::App& force = add_verb(app, c, "promote", promote, "Make a standby the primary after its source was lost");
   add_task_flags(force, c.options);
   add_yes_flag(force, c.options);
+  force.add_flag("--source-isolated", c.options.source_isolated,
+                 "Confirm that the source accepts no writes, and do not ask it");
+  for (CLI::App* verb :
+       {&add_verb(app, c, "drill", drill, "Let a standby accept writes for a test"),
+        &add_verb(app, c, "reseed", reseed, "Replace a cluster's data with its source's, as a standby")}) {
+    add_task_flags(*verb, c.options);
+    add_yes_flag(*verb, c.options);
+  }
   add_report_flags(add_verb(app, c, "report", report, "Write a support bundle without secrets"), c.options.report);
 }
 

@@ -56,7 +56,7 @@ struct Options {
   bool verbose = false;                                         // for `why`, which explains the cluster's state
   bool undo = false;                                            // for hibernate: restarts the stopped members
   int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count
-  bool abort = false, source_isolated = false;                  // for switchover
+  bool abort = false, source_isolated = false;                  // for switchover; the latter also for promote
   StoreOptions store;
   RestoreOptions restore;
   ReportOptions report;

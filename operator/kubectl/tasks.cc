@@ -151,8 +151,12 @@ Result<Exit> restore(const Target& target, const Options& options) {
   spec["allowOtherCluster"] = o.allow_other_cluster;
   if (o.bump_revision) spec["bumpRevision"] = *o.bump_revision;
   ASSIGN_OR_RETURN(const std::string source, describe_source(target, options));
-  const std::string warning = "This stops " + target.description() + " and replaces its data with " + source +
-                              ".\nLater writes are lost." + (o.safety_backup ? "" : " No safety backup is taken.");
+  const std::string warning =
+      "This stops " + target.description() + " and replaces its data with " + source + ".\nLater writes are lost." +
+      (o.safety_backup ? "" : " No safety backup is taken.") +
+      (at(target.cluster, {"spec", "replication"}).is_null()
+           ? ""
+           : "\nIts standby stops following it, until you run 'kubectl fairlead reseed' on the standby.");
   if (!options.yes && !o.dry_run) RETURN_IF_ERROR(confirm(warning, target.name));
   return perform(target, options, {kRestores, "FairleadRestore", "restore", spec});
 }
@@ -179,8 +183,53 @@ Result<Exit> promote(const Target& target, const Options& options) {
                               " the primary without its source.\nWrites that it has not received are lost. If the "
                               "source still serves clients, a lock can have two holders.";
   if (!options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
-  const Json spec = {{"promote", {{"timeline", timeline}, {"acceptDataLoss", true}}}};
+  Json spec = {{"promote", {{"timeline", timeline}, {"acceptDataLoss", true}}}};
+  if (options.source_isolated) spec["promote"]["sourceIsolated"] = true;
   return perform(target, options, {kOperations, "FairleadOperation", "promote", spec});
+}
+
+Result<Exit> drill(const Target& target, const Options& options) {
+  ASSIGN_OR_RETURN(const std::string timeline, standby_timeline(target));
+  const std::string warning = "This lets " + target.description() +
+                              " accept writes for a test.\nIts source has no standby until you end the drill with "
+                              "'kubectl fairlead reseed'.";
+  if (!options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
+  return perform(target, options, {kOperations, "FairleadOperation", "drill", {{"drill", {{"timeline", timeline}}}}});
+}
+
+Result<Exit> reseed(const Target& target, const Options& options) {
+  const std::string id = string_at(target.cluster, {"status", "clusterID"});
+  if (id.empty())
+    return failed_precondition(target.description() + " has no data to replace: see 'kubectl fairlead why'");
+  const std::string warning = "This replaces the data of " + target.description() +
+                              " with its source's.\nIt will no longer serve the writes that the source lacks.";
+  if (!options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
+  const Json spec = {{"reseed", {{"clusterID", id}, {"acceptDataLoss", true}}}};
+  return perform(target, options, {kOperations, "FairleadOperation", "reseed", spec});
+}
+
+Result<Exit> backups(const Target& target, const Options& options) {
+  constexpr int kKeptSeconds = 300;
+  const Json spec = {{"listBackups", given({{"path", options.restore.path}})},
+                     {"ttlSecondsAfterFinished", kKeptSeconds}};
+  ASSIGN_OR_RETURN(Json object, create(target, options, {kOperations, "FairleadOperation", "backups", spec}));
+  ASSIGN_OR_RETURN(const Exit exit, wait_for(target.api, kOperations, object, options.timeout, task_progress));
+  if (exit != Exit::kOk) return exit;
+  kube::ListOptions of_job;
+  of_job.ns = target.ns;
+  of_job.label_selector = "fairlead.io/operation-uid=" + kube::uid_of(object);
+  ASSIGN_OR_RETURN(const kube::ObjectList pods, target.api.list(kube::gvr::kPods, of_job));
+  for (const Json& pod : pods.items) {
+    if (string_at(pod, {"status", "phase"}) == "Failed") continue;
+    ASSIGN_OR_RETURN(const Json log, target.api.call({.gvr = kube::gvr::kPods,
+                                                      .key = kube::key_of(pod),
+                                                      .subresource = "log",
+                                                      .body = {{"container", "list"}}}));
+    std::cout << string_at(log, {});
+    return Exit::kOk;
+  }
+  std::cout << explanation(object, "Complete") << "\n";
+  return Exit::kOk;
 }
 
 Result<Exit> recover_quorum(const Target& target, const Options& options) {

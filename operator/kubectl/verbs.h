@@ -11,7 +11,7 @@ using Verb = Result<Exit>(const Target& target, const Options& options);
 
 Verb status, why, members;                          // show.cc; `why` explains what the operator is doing
 Verb backup, restore, move_leader, recover_quorum;  // tasks.cc
-Verb switchover, promote;                           // tasks.cc
+Verb switchover, promote, drill, reseed, backups;   // tasks.cc
 Verb hibernate;                                     // hibernate.cc: stops all members and keeps their volumes
 Verb report;                                        // report.cc: collects diagnostics in an archive
 Verb ui;                                            // ui.cc: opens the web console

@@ -69,15 +69,7 @@ Result<std::string> expand(const std::string& text, const Variables& variables) 
 Result<std::string> field_of(const Sandbox& sandbox, const std::string& path) {
   if (path == "status.podIP") return sandbox.ip;
   if (path == "spec.nodeName") return std::string(kNodeName);
-  const Json& metadata = at(*sandbox.pod, {"metadata"});
-  for (const std::string field : {"name", "namespace", "uid"}) {
-    if (path == "metadata." + field) return string_at(metadata, {field});
-  }
-  const Words parts = split(path, '\'');
-  for (const std::string map : {"labels", "annotations"}) {
-    if (parts.size() == 3 && parts[0] == "metadata." + map + "[") return string_at(metadata, {map, parts[1]});
-  }
-  return Status(Code::kUnimplemented, "local mode does not support fieldRef " + path);
+  return metadata_field(*sandbox.pod, path);
 }
 
 Status set_from_key(const Sandbox& sandbox, const kube::Gvr& gvr, const Json& reference, const std::string& name,

@@ -48,6 +48,18 @@ Files data_of(const Json& object) {
   return files;
 }
 
+Result<std::string> metadata_field(const Json& pod, const std::string& path) {
+  const Json& metadata = at(pod, {"metadata"});
+  for (const std::string field : {"name", "namespace", "uid"}) {
+    if (path == "metadata." + field) return string_at(metadata, {field});
+  }
+  const std::vector<std::string> parts = split(path, '\'');
+  for (const std::string map : {"labels", "annotations"}) {
+    if (parts.size() == 3 && parts[0] == "metadata." + map + "[") return string_at(metadata, {map, parts[1]});
+  }
+  return Status(Code::kUnimplemented, "local mode does not support fieldRef " + path);
+}
+
 Status Volumes::sync(const Json& pod) {
   for (const Json& spec : at(pod, {"spec", "volumes"})) {
     if (const Status status = sync_one(pod, spec); !status.is_ok()) {
@@ -72,11 +84,20 @@ Status Volumes::sync_one(const Json& pod, const Json& spec) {
   if (const Json& map = at(spec, {"configMap"}); map.is_object()) {
     return project(kube::gvr::kConfigMaps, {ns, string_at(map, {"name"})}, map, volume);
   }
+  if (spec.contains("downwardAPI")) {
+    Files files;
+    for (const Json& item : at(spec, {"downwardAPI", "items"})) {
+      ASSIGN_OR_RETURN(files[string_at(item, {"path"})],
+                       metadata_field(pod, string_at(item, {"fieldRef", "fieldPath"})));
+    }
+    return volume.generation > 0 && files == volume.files ? Status() : replace_files(volume, files);
+  }
   volume.writable = !bool_at(spec, {"persistentVolumeClaim", "readOnly"});
   if (spec.contains("emptyDir")) return make_directories(volume.path);
   const std::string claim_name = string_at(spec, {"persistentVolumeClaim", "claimName"});
   if (claim_name.empty()) {
-    return {Code::kUnimplemented, "local mode supports only persistentVolumeClaim, emptyDir, secret and configMap"};
+    return {Code::kUnimplemented,
+            "local mode supports only persistentVolumeClaim, emptyDir, secret, configMap and downwardAPI"};
   }
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {ns, claim_name});
   if (!claim) return not_found("persistentvolumeclaim \"" + claim_name + "\" not found");

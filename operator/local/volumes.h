@@ -11,6 +11,7 @@ namespace fairlead::local {
 
 // The keys of a Secret or ConfigMap with their decoded values.
 Files data_of(const Json& object);
+Result<std::string> metadata_field(const Json& pod, const std::string& path);  // `path` is that of a fieldRef.
 
 class Volumes {
  public:

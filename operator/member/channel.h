@@ -22,7 +22,7 @@ inline std::shared_ptr<grpc::Channel> open_channel(const std::string& endpoint,
   if (credentials == nullptr) {
     return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
   }
-  arguments.SetSslTargetNameOverride(host);  // Pods are dialed by IP address.
+  if (!host.empty()) arguments.SetSslTargetNameOverride(host);  // Pods are dialed by IP address.
   grpc::SslCredentialsOptions options{credentials->authorities, credentials->key, credentials->certificate};
   return grpc::CreateCustomChannel(endpoint, grpc::SslCredentials(options), arguments);
 }

@@ -8,6 +8,7 @@
 #include "operator/member/channel.h"
 #include "operator/member/member.h"
 #include "operator/member/registry.h"
+#include "operator/member/replication.h"
 #include "proto/fairlead.grpc.pb.h"
 #include "proto/replication.pb.h"
 #include "proto/rpc.grpc.pb.h"
@@ -96,6 +97,7 @@ void fill(const Calls& calls, Answer* answer) {
   if (!calls.write_result.ok()) return;
   answer->fairlead_version = calls.write_reply.fairlead_version();
   answer->space_used_percent = static_cast<int>(calls.write_reply.space_used_percent());
+  answer->history_percent = static_cast<int>(calls.write_reply.history_percent());
   if (!answer->fairlead_version.empty()) return;
   answer->fairlead_version = "0.1.0";  // the version of all releases that report neither field
   if (reply.dbsizequota() > 0)
@@ -137,23 +139,13 @@ void fill(const Calls& calls, const Answer& from, WriteProbe* write) {
 
 void fill(const Calls& calls, plan::ReplicationState* state) {
   using enum plan::Role;
-  const fairleadpb::ReplicationStatus& reply = calls.role_reply;
   // A release without this call cannot be anything but a primary.
   if (calls.role_result.error_code() == grpc::StatusCode::UNIMPLEMENTED && calls.status_result.ok())
     *state = {.role = kPrimary, .revision = calls.status_reply.header().revision()};
   if (!calls.role_result.ok()) return;
-  *state = {.role = reply.role() == reply.PRIMARY   ? kPrimary
-                    : reply.role() == reply.STANDBY ? kStandby
-                                                    : kDemoted,
-            .seeding = reply.seeding(),
-            .switchover = reply.switchover() != 0,
-            .revision = reply.revision(),
-            .lag_revisions = reply.lag_revisions(),
-            .lag_ms = reply.lag_ms()};
-  for (const fairleadpb::Timeline& timeline : reply.timelines()) {
-    state->timelines.push_back(timeline.id());
-    state->forced = timeline.forced();
-  }
+  const bool any_gated = state->any_gated;
+  *state = replication_state(calls.role_reply);
+  state->any_gated |= any_gated;
 }
 
 class GrpcClient : public Client {
@@ -260,6 +252,9 @@ class GrpcClient : public Client {
   Status set_auth(const Target& voter, const std::string& password) override {
     return password.empty() ? disable_auth(open_channel(voter)) : enable_auth(open_channel(voter), password);
   }
+
+  plan::SourceState ask_source(const Source& source) override { return read_source(source); }
+  Status demote(const Target& voter, const Demotion& demotion) override { return demote_cluster(voter, demotion); }
 
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override {
     return read_registry_size(endpoints, token);

@@ -53,6 +53,7 @@ struct Answer {
   std::vector<std::string> errors;    // as Status has them: alarms, "etcdserver: no leader"
   std::string fairlead_version = {};  // empty while it cannot commit
   int space_used_percent = 0;
+  int history_percent = 0;
 };
 
 struct ListedMember {
@@ -118,6 +119,17 @@ struct AuthState {
   bool accepted = false;  // root can log in with the password that was given
 };
 
+// The cluster in spec.replication.source.
+struct Source {
+  std::vector<std::string> endpoints;
+  std::shared_ptr<const Credentials> credentials;  // null without a tlsSecret
+};
+
+struct Demotion {
+  uint64_t epoch = 0;                   // The request fails if the cluster's role has changed since.
+  uint64_t timeline = 0, instance = 0;  // of the cluster that has replaced it
+};
+
 class Client {
  public:
   virtual ~Client() = default;
@@ -150,6 +162,12 @@ class Client {
   virtual Status prepare_registry(const std::vector<std::string>& /*endpoints*/, const std::string& /*token*/,
                                   int /*size*/) {
     return Status(Code::kUnimplemented, "this client does not support v3 discovery");
+  }
+  virtual plan::SourceState ask_source(const Source& /*source*/) {
+    return {.error = "this client does not support replication"};
+  }
+  virtual Status demote(const Target& /*voter*/, const Demotion& /*demotion*/) {
+    return Status(Code::kUnimplemented, "this client does not support replication");
   }
   // Returns the JSON at /status of an archiver pod, or an empty string if the pod does not respond.
   virtual std::string archiver_status(const Target& /*pod*/) { return ""; }

@@ -3,7 +3,7 @@ fairlead_library(fairlead_plan
   COLD_SOURCES report.cc adoption.cc agents.cc role_changes.cc earlier_data.cc rollout.cc spread.cc volumes.cc
     auth.cc automatic_restore.cc backups.cc bootstrap.cc certificates.cc discovery.cc failure.cc finalize.cc names.cc
     operation.cc placement.cc plan.cc recovery.cc repair.cc requests.cc restore.cc roll.cc round.cc scale.cc schedule.cc
-    services.cc storage.cc takeover.cc transport.cc upkeep.cc view.cc
+    listings.cc pair.cc pair_status.cc reseed.cc services.cc storage.cc store_check.cc takeover.cc transport.cc upkeep.cc view.cc
   DEPS fairlead_base)
 
 # For tests only.

@@ -82,7 +82,17 @@ Journal adopted_journal(const Round& r, const std::string& original_uid, std::ve
   journal.target = r.cluster.spec;
   read_target(r.o, members, journal.target);
   journal.secrets = journal.target.peers != Transport::kPlain;
-  journal.restore_ids = r.o.earlier.restore_ids;
+  journal.store_check.pending = true;
+  add_restore_ids(journal, r.o.earlier.restore_ids);
+  for (const Volume& v : r.o.volumes)
+    if (v.cluster_uid == original_uid && !PLANTED(kOperatorForgetsRestoreIds))
+      add_restore_ids(journal, v.labels.restore_ids);
+  // Pods that still run keep serving, unless they were waiting for the source.
+  const auto serves_clients = [](const Pod& pod) { return !pod.gated; };
+  if (r.cluster.source == SourceKind::kCluster && std::ranges::none_of(r.o.pods, serves_clients))
+    journal.gate = Gate::kUntilChecked;
+  if (r.cluster.source == SourceKind::kArchive && !r.o.pods.empty() && std::ranges::none_of(r.o.pods, serves_clients))
+    journal.gate = Gate::kUntilStandby;
   for (JournalMember& m : members) m.started = m.joined = true;
   journal.members = std::move(members);
   return journal;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -12,7 +13,11 @@ namespace {
 std::string required_restore(const Round& r) {
   const bool first = r.journal.members.empty();
   if (hibernated(r.journal) || (!first && !(r.cluster.restores_total_loss && all_data_lost(r.o)))) return "";
-  if (r.cluster.starts_as_standby && !r.cluster.begins_with_restore) return "";
+  if (r.cluster.source == SourceKind::kArchive && r.cluster.starts_as_standby && !r.cluster.begins_with_restore)
+    return "";
+  if (!first && source_is_primary(r.o)) return "";
+  // A cluster of a pair gets here even if it has nothing to restore from.
+  if (first && !r.cluster.begins_with_restore && !r.cluster.has_store && r.o.earlier.backup.empty()) return "";
   if (first && !r.cluster.begins_with_restore && !r.cluster.restores_earlier_data) return "";
   return child_name(r.cluster.name, first ? "bootstrap" : "total-loss",
                     r.journal.token + "/" + std::to_string(r.cluster.generation));
@@ -24,6 +29,8 @@ bool finds_no_data(const Observed& o, const Pod& pod) {
   const bool empty = pod.volume_empty || (PLANTED(kOperatorDamagedIsEmpty) && pod.data_lost);
   return empty && !pod.ready && (pod.running_since_ms == 0 || o.now_ms - pod.running_since_ms < kAttemptMs);
 }
+
+bool has_id(const RestoreRequest& q) { return !q.id.empty() && q.finished_ms == 0; }
 
 void retry(Round& r, const RestoreRequest& q) {
   const TimeMs due = q.finished_ms + kRestoreRetryMs;
@@ -98,9 +105,13 @@ void await_first_restore(Round& r) {
     return r.write(std::move(next), "SpecCorrected", "applying the changed spec before creating the first member",
                    {rule::kSpecIsLatched});
   }
-  restore(r);
-  if (!r.acted() && !r.journal.restore && required_restore(r).empty())
-    begin_empty(r, r.journal, "the spec no longer requests a restore");
+  if (r.cluster.source == SourceKind::kCluster || std::ranges::any_of(r.o.restores, has_id)) check_store(r);
+  if (!r.acted() && (r.journal.restore || may_start_with_own_data(r))) {
+    restore(r);
+    if (!r.acted() && !r.journal.restore && required_restore(r).empty())
+      begin_empty(r, r.journal, "the spec requests no restore, so the cluster starts empty");
+  }
+  if (!r.acted() && !r.journal.restore) delete_restore_jobs(r);
   if (!r.acted()) clean_up_former_members(r);
 }
 

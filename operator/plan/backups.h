@@ -83,6 +83,7 @@ struct Schedule : ObjectRef {
   TimeMs deadline_ms = 0;   // 0 means no starting deadline.
   int64_t drill_every = 0;  // Every nth backup gets a restore drill; 0 disables drills.
   std::optional<backup::Retention> retention;
+  std::string missing;  // a Secret or PersistentVolumeClaim of the store that does not exist
   ScheduleStatus status;
 };
 
@@ -94,6 +95,8 @@ struct BackupsObserved {  // input of plan_backups()
   bool available = false;   // The cluster also has a quorum, so the snapshot is not stale.
   bool scaled_to_zero = false;
   bool restoring = false;
+  bool in_drill = false;    // The cluster is the copy of a drill.
+  std::string store_error;  // why the cluster's store could not be read when the cluster was created
   std::vector<Schedule> schedules;
   std::vector<Backup> backups;  // oldest first
   std::vector<Job> jobs;
@@ -130,6 +133,8 @@ std::vector<BackupChange> plan_backups(const BackupsObserved& observed);
 
 // Appends the changes for one schedule: due backups, expired backups and its status.
 void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes);
+// Returns when the schedule's last backup is tried again because it has failed, or 0.
+TimeMs retry_time(const BackupsObserved& o, const Schedule& schedule);
 // Returns the state to report if the cluster is unavailable or missing.
 TaskState cluster_unavailable_state(const BackupsObserved& o, Progress progress);
 TaskState missing_store_state();  // the state to report if no backup store is configured

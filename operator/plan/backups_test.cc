@@ -154,6 +154,35 @@ TEST_F(Schedules, LeaveASharedSnapshotToItsLastBackup) {
   EXPECT_EQ(first_step(), "CreateBackupJob 1");
 }
 
+TEST_F(Schedules, RetryAFailedBackupBeforeTheNextScheduledTime) {
+  s.deadline_ms = 1000;
+  add(Progress::kFailed, "");
+  o.now_ms = kHourMs + 299'000;
+  EXPECT_EQ(planned(), "BackupFailed");
+  o.now_ms += 60'000;
+  EXPECT_EQ(planned(), "s-3900 BackupFailed");
+  add(Progress::kFailed, "");
+  EXPECT_EQ(retry_time(o, s), 2 * kHourMs + 900'000);
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Scheduled");
+}
+
+TEST_F(Schedules, ReportAStoreThatCannotBeUsed) {
+  s.missing = "Secret s3";
+  EXPECT_EQ(planned(), "StoreUnusable");
+  s.missing.clear();
+  o.store_error = "no such bucket";
+  EXPECT_EQ(planned(), "StoreUnusable");
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Scheduled");
+}
+
+TEST_F(Schedules, DoNotBackUpTheCopyOfADrill) {
+  s.due_ms = kHourMs;
+  o.in_drill = true;
+  EXPECT_EQ(planned(), "Drill");
+}
+
 TEST_F(Schedules, ForgetObjectsBeyondTheLimit) {
   for (int i = 0; i <= kBackupObjectsMax; ++i) add(Progress::kDone);
   EXPECT_EQ(planned(), "forget:1 Scheduled");

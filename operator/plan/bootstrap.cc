@@ -102,7 +102,9 @@ void begin_journal(Round& r) {
   journal.token = r.cluster.name + (PLANTED(kOperatorTokenByName) ? "" : "-" + r.cluster.uid);
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
-  if (r.cluster.begins_with_restore || (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
+  journal.store_check.pending = true;
+  if (r.cluster.source == SourceKind::kCluster || r.cluster.begins_with_restore ||
+      (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
     return r.write(std::move(journal), "BootstrapPlanned",
                    "recording the members' settings in the status before looking for data to restore",
                    {rule::kIntentBeforeEffect, rule::kSpecIsLatched});
@@ -111,6 +113,12 @@ void begin_journal(Round& r) {
 }
 
 void begin_empty(Round& r, Journal journal, const std::string& text) {
+  if (r.cluster.source == SourceKind::kArchive && r.cluster.starts_as_standby) begin_following(journal);
+  if (r.cluster.source == SourceKind::kCluster) ++journal.source_checks;
+  begin_members(r, std::move(journal), text);
+}
+
+void begin_members(Round& r, Journal journal, const std::string& text) {
   journal.members = new_members(r, journal.target.replicas);
   if (!journal.members.empty())
     r.write(std::move(journal), "BootstrapPlanned", text,

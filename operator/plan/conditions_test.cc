@@ -203,5 +203,89 @@ TEST_F(Conditions, SurvivorsAreListedTogetherWithTheCause) {
   EXPECT_NE(quorum.message.find("Surviving members with data: demo-a"), std::string::npos) << quorum.message;
 }
 
+TEST_F(Conditions, HistoryThatNothingCompactsIsReported) {
+  o_.endpoints[0].history_percent = 49;
+  EXPECT_EQ(condition("SpaceAvailable"), "True/EnoughSpace");
+  o_.endpoints[0].history_percent = 50;
+  EXPECT_EQ(condition("SpaceAvailable"), "False/HistoryNotCompacted");
+  o_.cluster.spec.auto_compaction = "Periodic 1h";
+  EXPECT_EQ(condition("SpaceAvailable"), "True/EnoughSpace");
+}
+
+TEST_F(Conditions, AClusterIsNotReadyUntilItServesTheRequestedTls) {
+  o_.cluster.spec.peers = o_.cluster.spec.clients = Transport::kTls;
+  EXPECT_EQ(condition("Ready"), "False/ChangingMembers");
+}
+
+class Pairs : public Conditions {
+ protected:
+  Pairs() {
+    o_.cluster.source = SourceKind::kCluster;
+    o_.replication = {.role = Role::kStandby, .timelines = {1}, .revision = 9, .ancestry = {{1}}};
+    o_.source = {.answered = true, .state = o_.replication};
+    o_.source.state.role = Role::kPrimary;
+  }
+  std::string request(RequestKind kind, bool source_isolated = false) {
+    Request& q = o_.requests.emplace_back();
+    q.name = q.uid = std::to_string(o_.requests.size());
+    q.kind = kind;
+    q.created_ms = o_.now_ms;
+    q.timeline = 1;
+    q.source_isolated = source_isolated;
+    return report_request(o_, q).reason;
+  }
+};
+
+TEST_F(Pairs, ACopiedCertificateIsReportedBeforeAndAfterItExpires) {
+  const auto with_remaining_days = [&](TimeMs days) {
+    constexpr TimeMs kDayMs = 86'400'000;
+    o_.now_ms = 1000 * kDayMs;
+    o_.source.certificate = {"the client certificate", "", o_.now_ms + (days - 90) * kDayMs, o_.now_ms + days * kDayMs};
+    return condition("PairHealthy") + " " + condition("Replicating");
+  };
+  EXPECT_EQ(with_remaining_days(30), "True/SourceServes True/InSync");
+  EXPECT_EQ(with_remaining_days(22), "False/CertificateExpiring True/InSync");
+  EXPECT_EQ(with_remaining_days(0), "False/CertificateExpired False/CertificateExpired");
+  EXPECT_EQ(request(RequestKind::kSwitchover), "CertificateExpired");
+}
+
+TEST_F(Pairs, ASwitchoverThatConfirmsTheIsolationOfEtcdDoesNotQueue) {
+  EXPECT_EQ(request(RequestKind::kSwitchover), "JobStarting");
+  EXPECT_EQ(request(RequestKind::kSwitchover), "OtherOperation");
+  EXPECT_EQ(request(RequestKind::kSwitchover, true), "JobStarting");
+  EXPECT_EQ(request(RequestKind::kSwitchover, true), "OtherOperation");
+}
+
+TEST_F(Pairs, APromotionDoesNotWaitForAMissingSecret) {
+  o_.source = {.missing_secret = "source"};
+  o_.replication.lag_ms = 60'000;
+  EXPECT_EQ(condition("Replicating"), "False/SourceUnreachable");
+  EXPECT_EQ(request(RequestKind::kPromote), "SecretMissing");
+  EXPECT_EQ(request(RequestKind::kPromote, true), "JobStarting");
+}
+
+TEST_F(Pairs, APrimaryReportsWhatItsStandbyLacks) {
+  std::swap(o_.replication, o_.source.state);
+  EXPECT_EQ(condition("PairHealthy"), "True/StandbyFollows");
+  o_.source.state.lag_ms = 91'000;
+  EXPECT_EQ(condition("PairHealthy"), "False/StandbyLagging");
+  o_.source.state.timelines = {7};
+  EXPECT_EQ(condition("PairHealthy"), "False/NoStandby");
+  o_.source.state.role = Role::kPrimary;
+  EXPECT_EQ(condition("Ready"), "False/TwoPrimaries");
+  o_.source.state.instance = o_.replication.instance = 5;  // The source's address has moved to this cluster.
+  EXPECT_EQ(condition("Ready"), "True/AllMembersHealthy");
+}
+
+TEST_F(Pairs, ARecoveredClusterServesOnlyIfItsSourceHasNoMore) {
+  o_.cluster.journal.gate = Gate::kUntilChecked;
+  o_.replication = {.role = Role::kPrimary, .revision = 1000, .ancestry = {{1}, {2, Origin::kQuorumRecovery, 8}}};
+  EXPECT_EQ(condition("Stalled"), "True/SourceIsPrimary");
+  o_.source.state.role = Role::kStandby;
+  EXPECT_EQ(condition("Stalled"), "True/SourceIsStandby");
+  o_.source.state.revision = 8;
+  EXPECT_EQ(action(), "SourceChecked");
+}
+
 }  // namespace
 }  // namespace fairlead::plan

@@ -83,6 +83,7 @@ struct MarkPod : ObjectRef {
   StartState state = StartState::kExisting;
   bool voter = true;
   std::string certificates;
+  bool opens_gate = false;
 };
 struct DeletePod : ObjectRef {
   static constexpr std::string_view kName = "DeletePod";
@@ -183,13 +184,17 @@ struct CreateRestoreJob {
   std::string restore, token;
   int64_t revision_min = 0;
 };
+struct CreateListJob {
+  static constexpr std::string_view kName = "CreateListJob";
+  std::string name;
+};
 struct DeleteJob : ObjectRef {
   static constexpr std::string_view kName = "DeleteJob";
 };
 struct CreateBackup {
   static constexpr std::string_view kName = "CreateBackup";
   std::string name;
-  std::string restore;  // whose safety backup it is; empty: the cluster's last one
+  std::string restore;  // whose safety backup it is; empty: the cluster's last one, or its first after a restore
 };
 
 // ---- replication and continuous backup ----
@@ -198,9 +203,16 @@ struct CreateAgent {
   static constexpr std::string_view kName = "CreateAgent";
   std::string name;
   Task task = Task::kReplicate;
+  bool full_size = false;  // It requests as much as a member, because a smaller pod was rejected.
 };
 struct DeleteAgent : ObjectRef {
   static constexpr std::string_view kName = "DeleteAgent";
+};
+struct DemoteCluster {
+  static constexpr std::string_view kName = "DemoteCluster";
+  std::string name, via;  // name: of the cluster
+  uint64_t epoch = 0;     // that the decision rests on
+  uint64_t timeline = 0, instance = 0;  // of the cluster that has replaced it
 };
 struct CreateRoleJob : ObjectRef {  // refers to the FairleadOperation
   static constexpr std::string_view kName = "CreateRoleJob";
@@ -238,7 +250,8 @@ using Change =
                  DeleteRegistry, AddLearner, PromoteLearner, RemoveMember, UpdateMember, MoveLeader, EnableAuth,
                  DisableAuth, DeleteRequest, DeleteMember, DeleteVolume, ReleaseMember, DeleteBudget,
                  DeleteClientService, DeletePeerService, ReleaseCluster, CreateRestore, DeleteRestore, CreateRestoreJob,
-                 DeleteJob, CreateBackup, LabelVolume, ProtectVolume, Adopt, CreateAgent, DeleteAgent, CreateRoleJob>;
+                 DeleteJob, CreateBackup, LabelVolume, ProtectVolume, Adopt, CreateAgent, DeleteAgent, CreateRoleJob,
+                 CreateListJob, DemoteCluster>;
 
 struct Action {
   Change change;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -58,14 +59,32 @@ bool resume_on_volumes(Round& r) {
             ? "backups may be newer; to restore the newest one, remove the label fairlead.io/cluster from these claims"
             : "restore from this claim with spec.bootstrap.mode Restore, or delete the old claims to start empty";
   }
+  // The source has the current data, and following it leaves these volumes alone.
+  if (!obstacle.empty() && source_is_primary(r.o)) return false;
   if (!obstacle.empty()) r.block("", "EarlierDataUnusable", obstacle, {rule::kEarlierDataIsReported}, true);
   return !volumes.empty() || !released.empty();
+}
+
+Truth had_earlier_data(const Observed& o) {
+  if (!earlier_volumes(o).empty() || !o.earlier.persistent_volume.empty() || !o.earlier.backup.empty() ||
+      !o.cluster.journal.store_check.found.cluster_uid.empty())
+    return Truth::kTrue;
+  return store_is_unchecked(o.cluster) ? Truth::kUnknown : Truth::kFalse;
 }
 
 Condition earlier_data_condition(const Observed& o) {
   const std::string type = "EarlierData";
   const Journal& journal = o.cluster.journal;
   if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member has started yet"};
+  const Condition none{type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
+  const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
+                           journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
+  const bool was_standby = o.cluster.starts_as_standby && journal.source_checks == 0;  // in an earlier release
+  if (!began_empty || o.cluster.ignores_earlier_data || was_standby) return none;
+  const Snapshot& stored = journal.store_check.found;
+  const std::string in_store =
+      "the backup store, under the UID " + stored.cluster_uid + " (revision " + std::to_string(stored.revision) + ")";
+  const std::string or_ignore = "set the annotation fairlead.io/ignore-earlier-data=true";
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {
     if (!name.empty()) found += (found.empty() ? "" : ", ") + (kind + name);
@@ -74,14 +93,21 @@ Condition earlier_data_condition(const Observed& o) {
     if (!v->terminating && found.empty()) add("PersistentVolumeClaim ", v->name);
   add("PersistentVolume ", o.earlier.persistent_volume);
   add("FairleadBackup ", o.earlier.backup);
-  const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
-                           journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
-  if (found.empty() || !began_empty || o.cluster.ignores_earlier_data || o.cluster.starts_as_standby)
-    return {type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
-  return {type, Truth::kTrue, "StartedEmpty",
-          "the cluster started empty, but an earlier cluster with this name has data in " + found +
-              ": restore it with a FairleadRestore that has allowOtherCluster: true, or set the annotation "
-              "fairlead.io/ignore-earlier-data=true"};
+  if (!stored.cluster_uid.empty()) add("", in_store);
+  if (!found.empty() && !journal.seeded)
+    return {type, Truth::kTrue, "StartedEmpty",
+            "the cluster started empty, but an earlier cluster with this name has data in " + found +
+                ": restore it with a FairleadRestore that has allowOtherCluster: true, or " + or_ignore};
+  const ReplicationState& state = o.replication;
+  if (journal.seeded && stored.timeline != 0 && state.records_ancestry && !state.timelines.empty() &&
+      std::ranges::count(state.ancestry, stored.timeline, &Branch::id) == 0)
+    return {type, Truth::kTrue, "SourceLacksData",
+            "the cluster has copied its source, but an earlier cluster with this name has another history in " +
+                in_store + ", which may be newer: restore it on the primary, or " + or_ignore};
+  if (!store_is_unchecked(o.cluster)) return none;
+  const std::string error = store_error(o);
+  if (error.empty()) return {type, Truth::kUnknown, "CheckingStore", "looking for backups of an earlier cluster"};
+  return {type, Truth::kUnknown, "StoreUnreadable", "the backup store cannot be read: " + error};
 }
 
 }  // namespace fairlead::plan

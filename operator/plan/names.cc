@@ -54,6 +54,10 @@ std::string safety_backup_name(const std::string& cluster, const Restore& restor
 }
 std::string final_backup_name(const Cluster& cluster) { return child_name(cluster.name, "final", cluster.uid); }
 
+std::string restored_backup_name(const std::string& cluster, const LastRestore& restore) {
+  return child_name(cluster, "restored", restore.uid);
+}
+
 std::string registry_token(const Journal& journal) {
   const std::string& given = journal.target.bootstrap.token;
   return given.empty() ? journal.token + "." + journal.members.front().name : given;

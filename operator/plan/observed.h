@@ -102,7 +102,8 @@ inline constexpr size_t kFormerMembersMax = 64;  // the oldest without objects a
 
 // kRecoverQuorum: `member` becomes the first one of a new cluster that has the data of `survivor`.
 // kRestore: the same with the data that a Job has put onto its volume.
-enum class OperationKind { kAddMember, kRemoveMember, kRecoverQuorum, kRestore };
+// kReseed: the same without data, as a standby of the source.
+enum class OperationKind { kAddMember, kRemoveMember, kRecoverQuorum, kRestore, kReseed };
 
 // One change of the members, from the decision to its effect. At most one at a time (rule 1).
 struct Operation {
@@ -142,6 +143,20 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
+// The search of the backup store for backups of earlier clusters with this name.
+struct StoreCheck {
+  bool pending = false;     // It is false for clusters that an earlier release has created.
+  bool by_restore = false;  // The image cannot report a listing.
+  int attempts = 0;
+  // These describe the last attempt if it has failed.
+  std::string error;
+  int64_t generation = 0;
+  TimeMs retry_ms = 0;
+  Snapshot found;  // the newest data of an earlier cluster; its cluster_uid is empty if there is none
+
+  bool operator==(const StoreCheck&) const = default;
+};
+
 inline constexpr size_t kRestoreIdsMax = 256;
 inline constexpr const char* kNoCredentialYet = "none";  // no resourceVersion
 
@@ -171,6 +186,14 @@ struct Journal {
   std::string previous_image;            // while the rollout of another image is incomplete
   Move move;
   uint64_t lost_timeline = 0;  // of a source that a forced promotion replaces; 0 for a drill, which spares the source
+  Gate gate = Gate::kOpen;
+  int source_checks = 0;    // how often the role was decided; confirmation_code() depends on it
+  bool seeded = false;      // The data comes from the source.
+  std::string reseeded_by;  // UID of the FairleadOperation
+  std::string ancestry;     // of the data, as `fairleadctl snapshot restore --ancestry` takes it
+  StoreCheck store_check;
+  std::string env_secrets;      // a hash of the Secrets that spec.pods.env refers to
+  int env_secret_changes = 0;   // Each change of that hash starts a rolling update.
 
   bool operator==(const Journal&) const = default;
 };
@@ -197,6 +220,8 @@ struct Cluster {
   SourceKind source = SourceKind::kNone;
   bool starts_as_standby = false;
   bool archives = false;  // spec.backup.continuous
+  std::string store_id;      // a hash of the settings with which Jobs reach the store
+  std::string confirmation;  // the annotation fairlead.io/confirm-primary
   TimeMs deleted_ms = 0;
   Journal journal;
 };
@@ -221,6 +246,7 @@ struct VolumeLabels {
   bool retained = false;  // the reclaim policy of its PersistentVolume may have been changed
   bool prunable = false;  // it has the label by which Argo CD tracks an application
   Transport peers = Transport::kPlain;  // what the peer URLs in a member's data need
+  std::vector<std::string> restore_ids = {};  // an annotation: Journal::restore_ids
 
   bool operator==(const VolumeLabels&) const = default;
 };
@@ -286,12 +312,14 @@ struct Pod {
   std::string image;
   Transport peers = Transport::kPlain, clients = Transport::kPlain;
   std::string unknown_field;  // of spec.scheduling: the API server has dropped it from this pod
+  bool gated = false;  // Its annotation keeps the gate closed.
 };
 
 struct Agent {
   Task task = Task::kReplicate;
   Pod pod;
-  bool current = false;  // It was made from the current spec.
+  bool current = false;  // It was made from the current spec and the current Secrets.
+  bool node_lost = false;  // Kubernetes has marked the pod as not ready, because its node is.
 };
 
 struct Service {
@@ -319,7 +347,7 @@ struct EarlierData {
   std::string backup;                    // the newest complete FairleadBackup
   bool newer_are_empty = false;          // newer ones were passed over, because their cluster was never written to
   std::string persistent_volume;         // one whose claim is gone
-  std::vector<std::string> restore_ids;  // from an orphaned Service
+  std::vector<std::string> restore_ids;  // from an orphaned Service, and from retained PersistentVolumes
 };
 
 struct Budget {  // PodDisruptionBudget
@@ -377,6 +405,7 @@ struct Endpoint {
   bool no_space = false;  // the alarm NOSPACE is raised
   int space_used_percent = 0;
   std::string fairlead_version = {};
+  int history_percent = 0;  // of the quota
 };
 
 struct ListedMember {
@@ -414,9 +443,12 @@ enum class RequestKind {
   kReplaceMember,
   kRecoverQuorum,
   kRotateCertificates,
+  kReseed,
+  kListBackups,
   kSwitchover,
   kAbortSwitchover,
   kPromote,
+  kDrill,
 };
 
 // A FairleadOperation: what somebody asks for once.
@@ -434,7 +466,9 @@ struct Request {
   uint64_t timeline = 0;
   TimeMs timeout_ms = 600'000;
   bool source_isolated = false;
+  uint64_t cluster_id = 0;  // kReseed: whose data is given up
 
+  bool has_job() const { return kind >= RequestKind::kListBackups; }
   bool changes_role() const { return kind >= RequestKind::kSwitchover; }
 };
 
@@ -457,12 +491,14 @@ struct Observed {
   std::vector<Refusal> refusals;
   std::vector<Request> requests;  // oldest first
   std::vector<RestoreRequest> restores;  // oldest first
-  std::vector<Job> jobs;                 // of the cluster's restores
+  std::vector<Job> jobs;                 // of the cluster's restores, and the one that lists its store
   std::optional<TaskState> backup;       // of the FairleadBackup that a restore or the cluster's deletion waits for
   ReplicationState replication;
+  SourceState source;
+  std::string env_secrets;  // like Journal::env_secrets; empty if there are none, or if one is missing
   ArchiveState archive;
   std::vector<Agent> agents;   // oldest first
-  std::vector<Job> role_jobs;  // read only if a request changes the role
+  std::vector<Job> role_jobs;  // read only if a request has a Job
   std::vector<Orphan> orphans;
   EarlierData earlier;
   std::vector<Node> nodes;    // those of the members, and a sample of others if members share a node or a zone

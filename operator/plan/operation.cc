@@ -227,6 +227,8 @@ void continue_operation(Round& r) {
       return end_recovery(r);
     case OperationKind::kRestore:
       return end_restore(r);
+    case OperationKind::kReseed:
+      return end_reseed(r);
   }
 }
 

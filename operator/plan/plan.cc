@@ -38,7 +38,10 @@ void change_members(Round& r) {
 constexpr void (*kSteps[])(Round&) = {adopt_orphans,
                                       confirm_adoption,
                                       recover_quorum,
+                                      reseed,
                                       update_target,
+                                      repair_pair_after_total_loss,
+                                      check_source,
                                       restore,
                                       record_started,
                                       record_updated_members,
@@ -57,8 +60,11 @@ constexpr void (*kSteps[])(Round&) = {adopt_orphans,
                                       reconcile_storage_class,
                                       reconcile_placement,
                                       clean_up_former_members,
+                                      check_store,
                                       change_members,
                                       record_revision,
+                                      record_ancestry,
+                                      record_env_secrets,
                                       delete_old_requests};
 
 }  // namespace
@@ -85,6 +91,7 @@ Decision plan(const Observed& observed) {
       if (r.acted()) break;
     }
   }
+  if (!r.acted() && r.cluster.has_finalizer && !r.cluster.terminating) list_backups(r);
   if (const Condition space = space_condition(observed); space.reason == "NoSpace")
     r.block("", space.reason, space.message, {25}, true);
   return r.finish();

@@ -64,6 +64,7 @@ std::string issued_name(const std::string& cluster);  // Secret that cert-manage
 std::string child_name(const std::string& parent, const std::string& role, const std::string& identity);
 std::string safety_backup_name(const std::string& cluster, const Restore& restore);
 std::string final_backup_name(const Cluster& cluster);
+std::string restored_backup_name(const std::string& cluster, const LastRestore& restore);
 // UID of the other cluster whose snapshot was restored last; empty: none. Its backups serve until there are own ones.
 std::string predecessor(const Cluster& cluster);
 std::string host_name(const std::string& name_space, const std::string& cluster, const std::string& member);

@@ -71,7 +71,8 @@ std::string newer_than(const Observed& o, const std::string& name) {
 
 bool begins_new_cluster(const Journal& journal) {
   const std::optional<Operation>& op = journal.operation;
-  return op && (op->kind == OperationKind::kRecoverQuorum || op->kind == OperationKind::kRestore);
+  return op &&
+         (op->kind == OperationKind::kRecoverQuorum || op->kind == OperationKind::kRestore || is_reseeding(journal));
 }
 
 void add_former_member(Journal& journal, FormerMember member) {
@@ -145,6 +146,7 @@ void recover_quorum(Round& r) {
                       r.cluster.name + "-" + founding_uid(r.cluster) + "-" + std::to_string(next.operations + 1));
     next.operation = Operation{OperationKind::kRecoverQuorum, names[0], "QuorumLost", 0, q.member};
     next.revision += kRecoveryBump;
+    close_gate_for_own_data(r.o, next);
     return r.write(
         std::move(next), "QuorumRecovery",
         "FairleadOperation " + q.name + " accepts data loss; starting a new cluster with the data of " + q.member,

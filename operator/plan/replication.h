@@ -11,6 +11,27 @@ namespace fairlead::plan {
 
 enum class Role : uint8_t { kUnknown, kPrimary, kStandby, kDemoted };
 
+// An idle archive gets a file only once a minute, so a standby that follows one can lag that much.
+inline constexpr TimeMs kReplicationLagMaxMs = 90'000;
+
+// Why a timeline began, in the order of fairleadpb.Branch.Origin.
+enum class Origin : uint8_t {
+  kUnknown,
+  kCreated,
+  kRestore,
+  kSwitchover,
+  kForcedPromotion,
+  kDrill,
+  kQuorumRecovery,
+  kImport
+};
+
+struct Branch {  // a timeline in a cluster's ancestry
+  uint64_t id = 0;
+  Origin origin = Origin::kUnknown;
+  int64_t branch_revision = 0;  // the last revision that it took from its parent
+};
+
 // The members store the role with their data. The spec never changes it, except to make an empty cluster a standby.
 struct ReplicationState {
   Role role = Role::kUnknown;
@@ -21,8 +42,40 @@ struct ReplicationState {
   int64_t revision = 0;
   int64_t lag_revisions = 0;
   TimeMs lag_ms = 0;
+  // Unlike `timelines`, this reaches back across restores. Below feature level 8 it only repeats `timelines`.
+  std::vector<Branch> ancestry = {};
+  bool records_ancestry = false;  // The cluster is at feature level 8.
+  bool lacks_copy = false;        // It is a standby that has never had a complete copy.
+  // Whether the gate is closed on the member that reported this, and on any member that responded.
+  bool gated = false, any_gated = false;
+  uint64_t instance = 0, epoch = 0;
 
   uint64_t timeline() const { return timelines.empty() ? 0 : timelines.back(); }
+  uint64_t current_branch() const { return ancestry.empty() ? 0 : ancestry.back().id; }
+  bool is_drill() const { return !ancestry.empty() && ancestry.back().origin == Origin::kDrill; }
+};
+
+// Of the certificates in spec.replication.source.tlsSecret, the one that expires first.
+struct SourceCertificate {
+  std::string description, ends;  // for messages
+  TimeMs begins_ms = 0, ends_ms = 0;
+};
+
+// What the cluster in spec.replication.source tells the operator.
+struct SourceState {
+  bool answered = false;  // with a quorum
+  std::string error = {};
+  bool is_etcd = false;  // It has only a role and a revision. It counts as demoted while it is fenced.
+  ReplicationState state = {};
+  std::string missing_secret = {};  // a Secret that spec.replication.source names, but that does not exist
+  SourceCertificate certificate = {};
+};
+
+// While the gate is closed, the members reject clients as long as their cluster is a primary.
+enum class Gate : uint8_t {
+  kOpen,
+  kUntilStandby,  // The cluster is empty, and waits for its replicator.
+  kUntilChecked,  // The cluster has data, and waits until it is known that its source is not the primary.
 };
 
 enum class SourceKind : uint8_t { kNone, kCluster, kArchive };  // of spec.replication.source

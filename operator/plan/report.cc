@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "base/units.h"
+#include "operator/plan/rules.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
@@ -83,6 +84,9 @@ class Reporter {
   }
   const Block* first_stalled() const {
     const Block* first = nullptr;
+    for (const Block& b : blocks_) {
+      if (b.stalled && std::ranges::count(b.rules, rule::kAskSourceFirst) != 0) return &b;  // It says how to get the data back.
+    }
     for (const Block& b : blocks_) {
       if (!b.stalled) continue;
       if (b.reason == "RestoreFailed" || b.reason == "VolumeLost") return &b;  // data first
@@ -255,6 +259,9 @@ class Reporter {
       return say(type, Truth::kFalse, space.reason, space.message);
     if (o_.replication.role == Role::kDemoted)
       return say(type, Truth::kFalse, "Demoted", "this cluster is no longer the primary, and serves no clients");
+    if (c_.journal.gate == Gate::kUntilChecked ||
+        (c_.journal.gate == Gate::kOpen && o_.replication.role == Role::kPrimary && o_.replication.any_gated))
+      return say(type, Truth::kFalse, "CheckingSource", "the members serve no clients until the source is checked");
     // A proposal that was committed proves more than a read: the leader's disk and a quorum take writes now.
     if (o_.write_probe.answered) {
       return say(type, Truth::kTrue, "WriteCommitted", "the operator's latest test write was committed");
@@ -359,6 +366,9 @@ class Reporter {
       }
       return text;
     }
+    const Target& target = c_.journal.target;
+    if (size == wanted && outdated().empty() && (c_.spec.peers != target.peers || c_.spec.clients != target.clients))
+      return "changing between HTTP and HTTPS";
     if (size == wanted) return outdated();
     return "scaling from " + std::to_string(size) + " to " + format_count(wanted, "member");
   }
@@ -493,6 +503,8 @@ class Reporter {
     if (census_.healthy < census_.voters) return say(type, Truth::kFalse, "MemberNotHealthy", counted());
     if (!o_.client_service)
       return say(type, Truth::kFalse, "ClientServiceMissing", "the client Service does not exist yet");
+    if (c_.spec.clients != Transport::kPlain && o_.certificates.clients.uid.empty())
+      return say(type, Truth::kFalse, "ClientSecretMissing", "the Secret for clients does not exist yet");
     const std::string healthy =
         std::to_string(r_.ready_replicas) + " of " + format_count(r_.voters, "member") + " healthy";
     // The first thing people look at says so when the cluster is not what they asked for.

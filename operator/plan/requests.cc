@@ -62,6 +62,8 @@ bool replacement_requested(const Observed& o, const std::string& member) {
 RequestReport report_request(const Observed& o, const Request& q) {
   const Journal& journal = o.cluster.journal;
   if (q.changes_role()) return report_role_change(o, q);
+  if (q.kind == RequestKind::kListBackups) return report_listing(o, q);
+  if (q.kind == RequestKind::kReseed) return report_reseed(o, q);
   if (q.kind == RequestKind::kRecoverQuorum) return report_recovery(o, q);
   if (q.kind == RequestKind::kRotateCertificates) return report_rotation(o, q);
   if (!journal.cluster_id) return {q.name, Progress::kWaiting, "Bootstrapping", "the cluster is not formed yet"};
@@ -98,6 +100,9 @@ void delete_old_requests(Round& r) {
     // It would run again if a GitOps tool recreated it before its timeline has ended.
     const std::vector<uint64_t>& timelines = r.o.replication.timelines;
     if (q.changes_role() && timelines.end() - std::ranges::find(timelines, q.timeline) < 2) continue;
+    if (q.kind == RequestKind::kReseed &&
+        (q.cluster_id == r.journal.cluster_id.value || q.uid == r.journal.reseeded_by))
+      continue;
     const TimeMs until = q.finished_ms + q.kept_ms;
     if (r.o.now_ms < until) {
       r.wake_at(until);

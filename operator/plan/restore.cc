@@ -4,7 +4,9 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "base/text.h"
 #include "base/units.h"
+#include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -58,9 +60,15 @@ class Restorer {
   TaskState next_step() {
     if (r_.journal.last_restore && r_.journal.last_restore->uid == q_.uid) return first_member();
     const std::vector<std::string>& done = r_.journal.restore_ids;
-    if (!q_.dry_run && std::find(done.begin(), done.end(), q_.id) != done.end() && !PLANTED(kOperatorRestoresAgain))
+    const bool runs_once = !q_.dry_run && !q_.automatic && !q_.id.empty();
+    if (runs_once && std::find(done.begin(), done.end(), q_.id) != done.end() && !PLANTED(kOperatorRestoresAgain))
       return {Progress::kDone, "AlreadyRestored",
               "the restore with ID " + q_.id + " has already completed and will not run again"};
+    // The backups of an earlier cluster record the IDs that it has completed.
+    if (runs_once && store_is_unchecked(r_.cluster) && continues_earlier_data(r_.cluster) &&
+        !r_.cluster.ignores_earlier_data)
+      return waiting("CheckingStore", "checking in the backup store whether this ID has already completed" +
+                                          (store_error(r_.o).empty() ? "" : ": " + store_error(r_.o)));
     if (std::optional<TaskState> no = obstacle()) return *no;
     if (!restore_) return begin();
     if (!restore_->member.bound()) return make_volume();
@@ -75,9 +83,14 @@ class Restorer {
   std::optional<TaskState> obstacle() const {
     if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "members of an external cluster are still in use");
     if (q_.dry_run) return std::nullopt;
-    if (r_.cluster.source != SourceKind::kNone && r_.o.replication.role != Role::kPrimary &&
-        !r_.journal.members.empty())
+    const Role role = r_.o.replication.role;
+    const bool is_copy = role == Role::kStandby || role == Role::kDemoted ||
+                         (role == Role::kUnknown && r_.cluster.source == SourceKind::kArchive);
+    if (r_.cluster.source != SourceKind::kNone && is_copy && !r_.journal.members.empty())
       return refused("IsStandby", "a restore could make this cluster a second primary: remove spec.replication first");
+    if (const std::optional<Block> objection = objection_to_restore(r_.o))
+      return source_is_primary(r_.o) ? refused("IsStandby", objection->text)
+                                     : waiting(objection->reason, objection->text);
     if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: scale the cluster up first");
     if (needs_safety_backup() && !q_.has_store && q_.source.progress == Progress::kDone) {
       return refused(
@@ -97,6 +110,11 @@ class Restorer {
   }
   TaskState write(Journal next, const char* reason, const std::string& text, std::vector<int> rules) {
     return act(WriteJournal{ref(r_.cluster), std::move(next), {}}, reason, text, std::move(rules));
+  }
+
+  std::string standby_warning() const {
+    if (!has_source_cluster(r_.o) || (r_.o.source.answered && !source_has_copy(r_.o))) return "";
+    return ". A standby cannot follow restored data: afterwards, run kubectl fairlead reseed on the standby";
   }
 
   std::string preparing() const { return "creating a volume for FairleadRestore " + q_.name; }
@@ -158,7 +176,8 @@ class Restorer {
     snapshot_ = job->snapshot;
     if (!q_.source_uid.empty()) snapshot_->cluster_uid = q_.source_uid;
     if (std::optional<TaskState> no = check_restored_data(*job)) return *no;
-    if (q_.dry_run) return {Progress::kDone, "DryRunSucceeded", "dry run: would restore " + contents(*snapshot_)};
+    if (q_.dry_run)
+      return {Progress::kDone, "DryRunSucceeded", "dry run: would restore " + contents(*snapshot_) + standby_warning()};
     return record(*snapshot_);
   }
 
@@ -223,8 +242,11 @@ class Restorer {
     begin_new_cluster(next, restore_->member, token());
     next.operation = Operation{OperationKind::kRestore, restore_->member.name, "Restored", 0, ""};
     next.restore.reset();
-    if (!q_.id.empty()) next.restore_ids.push_back(q_.id);
-    if (next.restore_ids.size() > kRestoreIdsMax) next.restore_ids.erase(next.restore_ids.begin());
+    close_gate_for_own_data(r_.o, next);
+    add_restore_ids(next, {q_.id});
+    // If the cluster is lost before it has reported its own timeline, this point is restored again.
+    next.ancestry =
+        snapshot_->timeline != 0 ? hex(snapshot_->timeline) + ":" + std::to_string(snapshot_->revision) : "";
     next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
     next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.revision_bump;
     if (!next.credential.empty()) next.credential = kNoCredentialYet;  // The snapshot may have another root password.
@@ -233,11 +255,30 @@ class Restorer {
         {rule::kNamesNeverReused, rule::kIntentBeforeEffect, rule::kValidateBeforeRestore, rule::kRevisionsOnlyRise});
   }
 
-  std::string replacing() const { return "starting a new cluster with " + contents(*snapshot_); }
+  std::string replacing() const { return "starting a new cluster with " + contents(*snapshot_) + standby_warning(); }
+
+  // Until this backup exists, the newest one in the store has the data that the restore has discarded.
+  TaskState back_up_restored_data() {
+    const std::string done = "the cluster serves " + contents(*snapshot_) + standby_warning();
+    if (r_.o.replication.role == Role::kDemoted)
+      return {Progress::kFailed, "Superseded", "the data was restored, but the source has replaced this cluster"};
+    if (r_.journal.gate != Gate::kOpen || r_.o.replication.any_gated)
+      return waiting("CheckingSource", "the data is restored, and is served once the source is known to be no primary");
+    if (!r_.cluster.has_store || PLANTED(kOperatorRestoreWithoutBackup)) return {Progress::kDone, "Restored", done};
+    const std::string name = restored_backup_name(r_.cluster.name, *r_.journal.last_restore);
+    const std::string text = "FairleadBackup " + name + " is saving the restored data";
+    const std::optional<TaskState>& backup = r_.o.backup;
+    const TaskState state = backup ? *backup : act(CreateBackup{name, ""}, "BackingUp", text, {rule::kRestoreOwnLine});
+    if (state.progress == Progress::kDone) return {Progress::kDone, "Restored", done};
+    if (state.progress == Progress::kWaiting && state.reason != "ActionRefused") return waiting("BackingUp", text);
+    return {Progress::kDone, "RestoredWithoutBackup",
+            done + ". Take a backup now, because the one after the restore has failed: " + state.message};
+  }
 
   TaskState first_member() {
     snapshot_ = r_.journal.last_restore->snapshot;
-    if (r_.journal.cluster_id) return {Progress::kDone, "Restored", "the cluster serves " + contents(*snapshot_)};
+    if (r_.journal.seeded) return {Progress::kFailed, "Superseded", "the restored data was replaced with the source's"};
+    if (r_.journal.cluster_id) return back_up_restored_data();
     const Failure failure = failure_of(r_.o, r_.journal.members.front());
     if (failure.reason.empty() || failure.keeps_data) return waiting("ReplacingMembers", replacing());
     return {Progress::kFailed, failure.reason,
@@ -282,8 +323,8 @@ std::string predecessor(const Cluster& cluster) {
 void delete_restore_jobs(Round& r) {
   const std::optional<Restore>& restore = r.journal.restore;
   for (const Job& job : r.o.jobs) {
-    const bool needed = restore && restore->member.name == job.name && !restore->snapshot && !r.cluster.terminating;
-    if (!needed && !r.acted())
+    const bool needed = job.task == Task::kList || (restore && restore->member.name == job.name && !restore->snapshot);
+    if ((!needed || r.cluster.terminating) && !r.acted())
       r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the restore Job to release its volumes",
             {rule::kCheckOwnership, rule::kVolumeHasOneUser});
   }
@@ -319,11 +360,31 @@ void end_restore(Round& r) {
     reconcile_auth(r);
     if (r.acted()) return;
   }
-  if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;
   Journal next = r.journal;
   next.operation.reset();
   r.write(std::move(next), "Restored", "the new cluster is serving; adding the remaining members",
           {rule::kOneChangeAtATime});
+}
+
+void record_ancestry(Round& r) {
+  constexpr size_t kBranchesMax = 16;
+  const ReplicationState& state = r.o.replication;
+  if (!r.cluster.has_store || !r.journal.cluster_id || !state.records_ancestry || state.is_drill() ||
+      r.journal.gate != Gate::kOpen)
+    return;
+  const std::vector<Branch>& line = state.ancestry;
+  const auto up_to = [](const Branch& child) {
+    return ":" + std::to_string(std::max<int64_t>(1, child.branch_revision)) + ",";
+  };
+  Journal next = r.journal;
+  next.ancestry.clear();
+  for (size_t i = line.size() - std::min(line.size(), kBranchesMax); i < line.size(); ++i) {
+    if (i == 0 && line[i].origin == Origin::kRestore) next.ancestry = "0";  // The backup had no timeline.
+    next.ancestry += (next.ancestry.empty() ? "" : up_to(line[i])) + hex(line[i].id);
+  }
+  if (next.ancestry != r.journal.ancestry)
+    r.write(std::move(next), "TimelineRecorded", "recording the cluster's timeline, which an automatic restore follows",
+            {rule::kRestoreOwnLine});
 }
 
 void record_revision(Round& r) {

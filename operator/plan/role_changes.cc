@@ -33,6 +33,15 @@ TaskState after_promotion(const ReplicationState& state, const Request& q) {
     return {Progress::kFailed, "Superseded", "a promotion has already happened; " + now};
   if (state.role != Role::kPrimary || named + 2 != state.timelines.end())
     return {Progress::kDone, "Superseded", "nothing was done, because a promotion has already happened; " + now};
+  if (state.is_drill() != (q.kind == RequestKind::kDrill))
+    return {
+        Progress::kFailed, "Superseded",
+        state.is_drill() ? "the cluster was promoted for a drill" : "the cluster was promoted, but not for a drill"};
+  if (state.is_drill())
+    return {
+        Progress::kDone, "DrillStarted",
+        "this cluster accepts writes for a test, and its source has no standby until you end the drill with kubectl "
+        "fairlead reseed"};
   if (state.forced && q.kind == RequestKind::kSwitchover)
     return {Progress::kFailed, "Superseded", "the cluster was promoted by force, so writes may be missing"};
   return {Progress::kDone, "Promoted", "this cluster is the primary; point the clients at it"};
@@ -57,17 +66,33 @@ TaskState before_job(const Observed& o, const Request& q) {
   if (state.role == Role::kUnknown) return {patient, "NoQuorum", "no quorum has reported the cluster's role"};
   if (state.role == Role::kPrimary || (state.role == Role::kDemoted && q.kind != RequestKind::kPromote))
     return {Progress::kFailed, "NotAStandby", "spec.clusterRef must name the standby"};
-  if (q.kind != RequestKind::kPromote && o.cluster.source != SourceKind::kCluster)
+  if (q.kind == RequestKind::kDrill && !state.records_ancestry)
+    return {Progress::kFailed, "ImageTooOld", "a drill needs Fairlead 0.3.0 or later on both clusters"};
+  if (q.kind == RequestKind::kDrill && (state.seeding || state.switchover))
+    return {patient, "NotInSync", "a drill needs a standby that has a complete copy, and is not in a switchover"};
+  const bool needs_source = q.kind == RequestKind::kSwitchover || q.kind == RequestKind::kAbortSwitchover;
+  // The Job's pod would wait for the Secret.
+  if (!o.source.missing_secret.empty() && (needs_source || (q.kind == RequestKind::kPromote && !q.source_isolated)))
+    return {
+        Progress::kFailed, "SecretMissing",
+        "the source cannot be asked, because Secret " + o.source.missing_secret + " does not exist" +
+            (needs_source ? "" : ". If the source is lost, promote with --source-isolated (promote.sourceIsolated)")};
+  if (needs_source && o.source.certificate.ends_ms != 0 && o.now_ms >= o.source.certificate.ends_ms)
+    return {Progress::kFailed, "CertificateExpired",
+            o.source.certificate.description + " expired at " + o.source.certificate.ends};
+  if (needs_source && o.cluster.source != SourceKind::kCluster)
     return {Progress::kFailed, "NoSource", "a switchover needs clusterRef or endpoints in spec.replication.source"};
   if (o.cluster.paused) return {patient, "Paused", "the cluster is paused by spec.paused"};
   if (q.kind == RequestKind::kPromote && state.role == Role::kStandby && o.cluster.source == SourceKind::kCluster &&
       state.lag_ms < kSourceSilentMs)
     return {age_ms > kSourceWatchMs ? Progress::kFailed : Progress::kWaiting, "SourceAlive",
-            "the source still responds: use a switchover, which loses nothing. For a drill, remove spec.replication"};
+            "the source still responds: use a switchover, which loses nothing. For a test, use a drill"};
   // A forced promotion does not wait, because a switchover from a lost source only ends at its timeout.
   for (const Request& other : o.requests) {
     if (&other == &q || !is_pending_role_change(o, other) || other.kind != RequestKind::kSwitchover) continue;
-    if (q.kind == RequestKind::kAbortSwitchover || (q.kind == RequestKind::kSwitchover && &other < &q))
+    // Nor does a switchover that confirms the isolation of an etcd, for whose end the other one is waiting.
+    const bool confirms = q.source_isolated && !other.source_isolated && other.created_ms <= q.created_ms;
+    if (q.kind == RequestKind::kAbortSwitchover || (q.kind == RequestKind::kSwitchover && &other < &q && !confirms))
       return {patient, "OtherOperation", "waiting for FairleadOperation " + other.name};
   }
   return {patient, std::string(kReadyToStart), "waiting for the Job to be created"};
@@ -99,7 +124,7 @@ void change_role(Round& r) {
   // This includes a Job whose pod could not start: it must not act after its operation was reported as failed.
   for (const Request& q : r.o.requests) {
     const Job* job = role_job(r.o, q);
-    if (q.finished_ms != 0 && job != nullptr)
+    if (q.changes_role() && q.finished_ms != 0 && job != nullptr)
       return r.act(DeleteJob{ref(*job)}, "Cleanup", "FairleadOperation " + q.name + " has finished",
                    {rule::kCheckOwnership});
   }

@@ -1,6 +1,7 @@
 // Selects the spec for each member's pod during a rollout. A member keeps its last working spec until the rollout
 // reaches it, so a bad spec breaks at most one member (rules 42 to 44). roll.cc decides the order.
 #include <algorithm>
+#include <utility>
 
 #include "base/planted.h"
 #include "operator/plan/round.h"
@@ -140,6 +141,14 @@ void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod) {
   if (needs_turn && (another_tries_target(r, m) || !begin_member_update(r, m))) return;
   r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec",
         {rule::kRepairFirst, rule::kCheckOwnership, rule::kSpecIsLatched});
+}
+
+void record_env_secrets(Round& r) {
+  if (r.o.env_secrets.empty() || r.o.env_secrets == r.journal.env_secrets) return;
+  Journal next = r.journal;
+  if (!std::exchange(next.env_secrets, r.o.env_secrets).empty()) ++next.env_secret_changes;
+  r.write(std::move(next), "SecretsRecorded", "recording the Secrets that the members' variables come from",
+          {rule::kChangeOnPurpose});
 }
 
 }  // namespace fairlead::plan

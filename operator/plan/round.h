@@ -62,7 +62,26 @@ void record_started(Round& r);  // Marks members that responded or were ready as
 void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms the member list.
 
 // Names the initial members of an empty cluster.
+void begin_members(Round& r, Journal journal, const std::string& text);
+// Does the same for a cluster that has no source to follow, or whose source is an archive.
 void begin_empty(Round& r, Journal journal, const std::string& text);
+
+// pair.cc: the role of a cluster that has a source
+// For a cluster without members. If it returns false, it has recorded a Block or made the cluster a standby.
+bool may_start_with_own_data(Round& r);
+void begin_following(Journal& journal);
+void close_gate_for_own_data(const Observed& o, Journal& next);  // for a restore or a quorum recovery
+void check_source(Round& r);                                     // Opens the gate, or demotes the cluster.
+void repair_pair_after_total_loss(Round& r);
+
+// reseed.cc
+void reseed(Round& r);
+void begin_reseed(Round& r, const Request* request);  // Without a request, the cluster has lost all its data.
+void end_reseed(Round& r);
+
+// store_check.cc
+void check_store(Round& r);
+void add_restore_ids(Journal& journal, const std::vector<std::string>& ids);
 
 // adoption.cc: members of an earlier FairleadCluster of this name
 bool handle_predecessor(Round& r);  // If such members exist, records an action or a Block and returns true.
@@ -79,7 +98,8 @@ bool unprotect(Round& r, const Volume& volume);  // Restores the original reclai
 
 // rollout.cc: which spec each member's pod is made from
 void change_pod_spec(Journal& journal, const Target& spec);  // Records `spec` as the rolling update's goal.
-void record_updated_members(Round& r);                       // Records which members are ready with the new spec.
+void record_env_secrets(Round& r);      // Starts a rolling update if a Secret of spec.pods.env has changed.
+void record_updated_members(Round& r);  // Records which members are ready with the new spec.
 // Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
 bool begin_member_update(Round& r, const JournalMember& m);
 void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.
@@ -151,6 +171,7 @@ void add_former_member(Journal& journal, FormerMember member);  // Records a rem
 void restore(Round& r);              // Advances the active FairleadRestore by one step.
 void end_restore(Round& r);          // Clears the finished restore from the journal.
 void record_revision(Round& r);      // Records the current revision, so that a later restore can exceed it.
+void record_ancestry(Round& r);      // Records the line of timelines, which an automatic restore follows.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
 void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except = nullptr);
@@ -162,6 +183,7 @@ void await_first_restore(Round& r);          // Runs the restore that creates a 
 // requests.cc: FairleadOperations
 void move_leader(Round& r);
 void delete_old_requests(Round& r);
+void list_backups(Round& r);  // listings.cc
 
 void change_role(Round& r);       // role_changes.cc: switchovers and forced promotions
 void reconcile_agents(Round& r);  // agents.cc: the replicator and archiver pods

@@ -1,5 +1,6 @@
 // Determines which backup of a FairleadBackupSchedule is due, and which have expired.
 #include <algorithm>
+#include <array>
 
 #include "base/planted.h"
 #include "operator/plan/backups.h"
@@ -69,13 +70,17 @@ class Scheduler {
     if (s_.suspend) return {Progress::kDone, "Suspended", "spec.suspend is true"};
     if (o_.scaled_to_zero)
       return {Progress::kDone, "ScaledToZero", "no backups are taken while the cluster has no pods"};
+    if (o_.in_drill) return {Progress::kDone, "Drill", "no backups are taken while the cluster is the copy of a drill"};
     if (!o_.available) return cluster_unavailable_state(o_, Progress::kFailed);
     if (!s_.has_store && o_.store.empty()) return missing_store_state();
-    TaskState on_time{Progress::kDone, "Scheduled", "backups are running on schedule"};
+    if (!s_.missing.empty())
+      return {Progress::kFailed, "StoreUnusable", "backups cannot be saved, because " + s_.missing + " does not exist"};
+    const TaskState on_time = state_between_runs();
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
-    const TimeMs due = std::max(s_.due_ms, at_once ? s_.created_ms : 0);
+    const TimeMs retry = retry_time(o_, s_);
+    const TimeMs due = std::max({s_.due_ms, at_once ? s_.created_ms : 0, retry <= o_.now_ms ? retry : 0});
     if (due <= status_.last_due_ms) return on_time;
-    if (!at_once && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
+    if (!at_once && due != retry && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
       return {Progress::kDone, "RunMissed", "skipped a backup that missed spec.startingDeadlineSeconds"};
     }
     if (const Backup* b = blocking_backup())
@@ -85,6 +90,15 @@ class Scheduler {
     // The deterministic name makes the creation idempotent.
     changes_.push_back(CreateScheduledBackup{s_.name + "-" + std::to_string(due / 1000), s_.name, due, drill});
     return on_time;
+  }
+
+  TaskState state_between_runs() const {
+    if (retry_time(o_, s_) != 0 || (status_.last_backup.progress == Progress::kFailed && status_.last_success_ms == 0))
+      return {Progress::kFailed, "BackupFailed", "the last backup has failed: " + status_.last_backup.message};
+    if (status_.last_success_ms == 0 && !s_.has_store && !o_.store_error.empty())
+      return {Progress::kFailed, "StoreUnusable", o_.store_error};
+    return {Progress::kDone, "Scheduled",
+            status_.last_success_ms == 0 ? "no backup has been saved yet" : "backups are running on schedule"};
   }
 
   const Backup* blocking_backup() {
@@ -167,6 +181,18 @@ class Scheduler {
 };
 
 }  // namespace
+
+TimeMs retry_time(const BackupsObserved& o, const Schedule& schedule) {
+  constexpr std::array<TimeMs, kFailedBackupsKept> kDelaysMs = {300'000, 900'000, 3'600'000};
+  size_t failures = 0;
+  TimeMs last_ms = 0;
+  for (auto b = o.backups.rbegin(); b != o.backups.rend() && failures < kDelaysMs.size(); ++b) {
+    if (b->schedule != schedule.name) continue;
+    if (!is(*b, Progress::kFailed) || b->status.snapshot) break;
+    if (failures++ == 0) last_ms = std::max(b->created_ms, b->due_ms);
+  }
+  return failures == 0 ? 0 : last_ms + kDelaysMs[failures - 1];
+}
 
 void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes) {
   Scheduler(o, schedule, changes).plan();

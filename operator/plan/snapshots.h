@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace fairlead::plan {
 
@@ -34,14 +35,15 @@ struct Snapshot {
   int64_t keys = 0;       // number of restored keys
   int64_t hash = 0;       // HashKV of the restored data
   int64_t skipped = 0;    // number of newer backups skipped as damaged
+  uint64_t timeline = 0;
 
   bool operator==(const Snapshot&) const = default;
 };
 
-// A drill is a test restore into a temporary directory. The last three tasks run in long-lived pods (agents.cc).
-enum class Task { kSave, kDrill, kDelete, kRestore, kChangeRole, kReplicate, kFence, kArchive };
-inline constexpr std::array kTaskNames = {"save",        "drill",     "delete", "restore",
-                                          "change-role", "replicate", "fence",  "archive"};
+// A drill is a test restore into a temporary directory. kReplicate, kFence and kArchive run in long-lived pods (agents.cc).
+enum class Task { kSave, kDrill, kDelete, kRestore, kChangeRole, kReplicate, kFence, kArchive, kList };
+inline constexpr std::array kTaskNames = {"save",      "drill", "delete",  "restore", "change-role",
+                                          "replicate", "fence", "archive", "list"};
 inline const char* task_name(Task task) { return kTaskNames.at(static_cast<size_t>(task)); }
 
 struct Job {  // a Kubernetes Job that runs a Task on a snapshot
@@ -57,6 +59,10 @@ struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   bool auth_enabled = false;  // The restored data has authentication enabled.
   bool has_v2 = false;        // The snapshot has v2 API writes, which do not raise the revision.
   bool no_data = false;       // The Job searched the backup store and found no backup with v3 keys.
+  // These are the result of Task::kList.
+  bool listed = false;
+  std::vector<Snapshot> histories = {};  // the latest point of each cluster that has data in the store, newest first
+  std::vector<std::string> restore_ids = {};
 };
 
 // A FairleadRestore.

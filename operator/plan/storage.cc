@@ -108,7 +108,7 @@ bool has_size(const Volume& v, int64_t bytes) {
 }
 
 Condition space_condition(const Observed& o) {
-  constexpr int kLowPercent = 80;
+  constexpr int kLowPercent = 80, kHistoryPercent = 50;
   const std::string fix = ": delete keys and compact, or raise spec.storage.size or the memory limit";
   Condition c{"SpaceAvailable", Truth::kUnknown, "NotProbed", "no member is responding"};
   for (const Endpoint& e : o.endpoints) {
@@ -116,6 +116,10 @@ Condition space_condition(const Observed& o) {
       return {c.type, Truth::kFalse, "NoSpace", "the NOSPACE alarm is active, and puts are rejected" + fix};
     if (e.space_used_percent >= kLowPercent)
       c = {c.type, Truth::kFalse, "SpaceLow", "the data uses over 80% of the database quota or of the memory" + fix};
+    if (e.history_percent >= kHistoryPercent && o.cluster.spec.auto_compaction.empty() && c.reason != "SpaceLow")
+      c = {c.type, Truth::kFalse, "HistoryNotCompacted",
+           "old revisions use about half of the database quota or more, and nothing removes them: set "
+           "spec.autoCompaction"};
     if (e.answered && c.status == Truth::kUnknown)
       c = {c.type, Truth::kTrue, "EnoughSpace", "there is enough free space"};
   }

@@ -6,7 +6,7 @@ namespace fairlead::plan {
 namespace {
 
 bool may_start_new(const Round& r, const JournalMember& m) {
-  if (begins_new_cluster(r.journal)) return false;
+  if (begins_new_cluster(r.journal)) return is_reseeding(r.journal) && !m.started;
   if (PLANTED(kOperatorNewWithData)) return !m.joined;
   return !m.started && !m.joined && has_initial_members(r.journal);
 }
@@ -85,15 +85,17 @@ void create_first_of_new_cluster(Round& r, const JournalMember& m, const Member&
   const std::string survivor = survivor_for(r.journal, m);
   for (const FormerMember& f : r.journal.former) {
     const Pod* p = find_pod(r.o, f.name);
-    if (p == nullptr || !f.keep_volume) continue;
+    if (p == nullptr || !(f.keep_volume || f.scratch)) continue;
     const bool node_lost = p->terminating && r.o.now_ms > p->gone_by_ms + kNodeLostAfterMs;
     if (f.name == survivor || !node_lost) {
       return r.block(m.name, "OldMemberRuns", "waiting for the pod of " + f.name + " to terminate",
                      {rule::kVolumeHasOneUser, rule::kNoSilentRecovery}, false);
     }
   }
-  r.act(CreatePod{m.name, record.uid, m.volume_uid, StartState::kExisting, true, survivor}, "PodCreated",
-        "starting the member with the data of " + (survivor.empty() ? "a snapshot" : survivor),
+  r.act(CreatePod{m.name, record.uid, m.volume_uid, state_of(r, m), true, survivor}, "PodCreated",
+        is_reseeding(r.journal)
+            ? "starting an empty member"
+            : "starting the member with the data of " + (survivor.empty() ? "a snapshot" : survivor),
         {rule::kNewOnlyOnce, rule::kVolumeHasOneUser, rule::kNoSilentRecovery});
 }
 
@@ -229,6 +231,9 @@ void mark_pods(Round& r) {
     const std::string& certificates = p->certificates.empty() || r.o.certificates.members.uid.empty()
                                           ? p->certificates
                                           : r.o.certificates.members.resource_version;
+    if (p->gated && r.journal.gate == Gate::kOpen)
+      return r.act(MarkPod{ref(*p), state, voter, certificates, true}, "GateOpened",
+                   "allowing the member to serve clients whenever the cluster is a primary", {rule::kAskSourceFirst});
     if (p->state == state && p->voter == voter && p->certificates == certificates) continue;
     const MarkPod mark{ref(*p), state, voter, certificates};
     if (p->state != state) {

@@ -186,6 +186,7 @@ bool data_too_large(const Observed& o) {
 bool may_meet(const Observed& o) {
   const Journal& journal = o.cluster.journal;
   if (journal.target.bootstrap.mode == BootstrapMode::kStatic || journal.cluster_id) return true;
+  if (begins_new_cluster(journal)) return true;  // Its only member looks for no others.
   if (journal.target.bootstrap.mode == BootstrapMode::kDnsSrv) {
     return std::none_of(journal.former.begin(), journal.former.end(),
                         [&o](const FormerMember& m) { return find_pod(o, m.name) != nullptr; });

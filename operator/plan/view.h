@@ -102,6 +102,9 @@ bool replacement_requested(const Observed& o, const std::string& member);
 RequestReport report_request(const Observed& o, const Request& request);
 RequestReport report_recovery(const Observed& o, const Request& request);
 RequestReport report_role_change(const Observed& o, const Request& request);
+RequestReport report_reseed(const Observed& o, const Request& request);
+RequestReport report_listing(const Observed& o, const Request& request);
+bool is_reseeding(const Journal& journal);
 // agents.cc: whether the cluster is, may be, or is about to become a copy of another
 bool follows_source(const Observed& o);
 void report_agents(const Observed& o, Report& report);
@@ -126,6 +129,13 @@ SharedDomain shared_domain(const Observed& o);
 int crowding(const Observed& o, const JournalMember& m);  // higher where more members share its node, then its zone
 const Node* find_node(const Observed& o, const std::string& name);
 
+// store_check.cc
+bool store_is_unchecked(const Cluster& cluster);
+std::string store_error(const Observed& o);  // why that is so, if the store cannot be read
+bool continues_earlier_data(const Cluster& cluster);  // or may do so, by its spec
+
+// earlier_data.cc: whether volumes or backups show that a cluster with this name has existed
+Truth had_earlier_data(const Observed& o);
 Condition earlier_data_condition(const Observed& o);  // earlier_data.cc
 Condition protection_condition(const Observed& o);    // volumes.cc
 Condition space_condition(const Observed& o);         // storage.cc

@@ -42,7 +42,9 @@ void keep_labels(Round& r, const Volume& v) {
   if (!protect && unprotect(r, v)) return;
   const VolumeLabels labels{
       voters_label(r, v), protect || v.backing.marked || (v.labels.retained && !v.backing.error.empty()), false,
-      r.journal.cluster_id && member_on(r.journal, v) != nullptr ? r.journal.target.peers : v.labels.peers};
+      r.journal.cluster_id && member_on(r.journal, v) != nullptr ? r.journal.target.peers : v.labels.peers,
+      member_on(r.journal, v) != nullptr && !r.journal.restore_ids.empty() ? r.journal.restore_ids
+                                                                           : v.labels.restore_ids};
   if (!(labels == v.labels))
     return r.act(LabelVolume{ref(v), labels, v.member_uid}, "VolumeLabeled",
                  "updating the PersistentVolumeClaim's labels that record cluster size and retention",

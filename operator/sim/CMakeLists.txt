@@ -4,7 +4,7 @@ if(FAIRLEAD_TESTS)
     COLD_SOURCES api_judge.cc backup_checker.cc backup_scenarios.cc crash_scenarios.cc gitops_scenarios.cc
       fault_forks_for_test.cc raft_members.cc
       raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_start.cc raft_members_tls.cc
-      kubelet.cc replication_pods.cc replication_scenarios.cc snapshot_jobs.cc world_for_test.cc
+      kubelet.cc pair_scenarios.cc replication_pods.cc replication_scenarios.cc snapshot_jobs.cc world_for_test.cc
     DEPS fairlead_controller fairlead_apiserver fairlead_raft fairlead_state GTest::gtest)
   fairlead_test(apisim_test SOURCES sim_test.cc DEPS fairlead_operator_testing)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)
@@ -15,7 +15,7 @@ if(FAIRLEAD_TESTS)
     COLD_SOURCES crash_matrix_test.cc backups_test.cc
     DEPS fairlead_operator_testing GTest::gtest GTest::gtest_main)
   set_target_properties(operator_crash_matrix_test PROPERTIES FAIRLEAD_PROFILE test RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-  set(parts bootstrap pod volume member budget cluster quorum image journal scale TLS backup restore total orphans recreated bad standby archive)
+  set(parts bootstrap pod volume member budget cluster quorum image journal scale TLS backup restore total orphans recreated bad standby archive pair)
   list(JOIN parts "*:*/" named)
   foreach(part ${parts} others)
     set(filter "*/${part}*")

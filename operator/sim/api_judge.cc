@@ -8,6 +8,7 @@
 #include "operator/controller/certificates.h"
 #include "operator/controller/results.h"
 #include "operator/pki/pki.h"
+#include "operator/plan/rules.h"
 #include "operator/sim/backup_checker.h"
 
 namespace fairlead::apisim {
@@ -151,7 +152,7 @@ class WriteLogChecker {
     const Json& cluster = find("fairleadclusters", {labels["fairlead.io/namespace"], labels["fairlead.io/cluster"]});
     const bool leaves =
         at(cluster, {"spec", "deletionProtection"}) != true || is_former(cluster, labels["fairlead.io/member"]);
-    demand(leaves && string_at(cluster, {"spec", "storage", "reclaim"}) == "Delete", 39,
+    demand(is_scratch(cluster, labels["fairlead.io/member"]) || (leaves && string_at(cluster, {"spec", "storage", "reclaim"}) == "Delete"), 39,
            "removes the Retain policy from a protected PersistentVolume");
   }
 
@@ -247,15 +248,25 @@ class WriteLogChecker {
   }
 
   void cluster_given_up(const std::string& ns, const Json& before, const Json& after) {
+    const bool reseeds = string_at(after, {"status", "intent", "operation", "kind"}) == "Reseed";
+    const bool ends_drill = reseeds && string_at(ops::condition_of(before, "Replicating"), {"reason"}) == "Drill";
     for (const Json& m : at(before, {"status", "intent", "members"})) {
-      demand(keeps_volume(after, string_at(m, {"name"})), 27,
+      demand(ends_drill || keeps_volume(after, string_at(m, {"name"})), 27,
              "the data of " + string_at(m, {"name"}) + " is not retained");
     }
     demand(string_at(after, {"status", "clusterID"}).empty(), 7, "the new cluster keeps the previous cluster ID");
     if (string_at(after, {"status", "intent", "operation", "kind"}) == "Restore") {
       return backups_.check_restore(before, after);
     }
-    recovered(ns, before, after);
+    reseeds ? reseeded(before) : recovered(ns, before, after);
+  }
+
+  void reseeded(const Json& before) {
+    bool requested = string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !backups_.has_data(before);
+    for (const auto& [key, operation] : world_["fairleadoperations"]) {
+      requested |= at(*operation, {"spec", "reseed", "clusterID"}) == at(before, {"status", "clusterID"});
+    }
+    demand(requested, plan::rule::kReseedOnRequest, "replaces the data with the source's without a request");
   }
 
   // A cluster is given up for another one when somebody accepts the loss, and most of its volumes are gone.

@@ -99,6 +99,10 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
             rule::kNoSilentRecovery, "restores automatically although data exists or spec.repair.totalLoss forbids it");
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
+  const Json& last = at(before, {"status", "intent", "lastRestore", "snapshot"});
+  expect_(kube::controller_of(restore).is_null() || !last.contains("timeline") ||
+              at(result, {"timeline"}) != at(last, {"timeline"}) || at(result, {"revision"}) <= at(last, {"revision"}),
+          rule::kRestoreOwnLine, "an automatic restore brings back writes that the last restore has discarded");
   expect_(result.contains("restored"), rule::kValidateBeforeRestore,
           "stops the members before the snapshot is restored to the new volume");
   if (const Json& revision = at(spec, {"source", "revision"}); !revision.is_null())
@@ -129,7 +133,8 @@ void BackupChecker::check_job_creation(const Json& job) {
   if (has(command, "save"))
     expect_(has(command, "--name=" + kube::uid_of(cluster)), rule::kBackupsNeverOverwritten,
             "the backup's --name must be the cluster's UID");
-  if (const Json& owner = kube::controller_of(job); at(owner, {"kind"}) == "FairleadOperation") {
+  if (const Json& owner = kube::controller_of(job);
+      at(owner, {"kind"}) == "FairleadOperation" && !has(command, "list")) {
     expect_(++run_counts_[string_at(owner, {"uid"})] == 1, rule::kIntentBeforeEffect, "runs a role change twice");
     expect_(has(command, "--timeline=" + string_at(cluster, {"status", "replication", "timeline"})),
             rule::kTasksRunOnce, "a role change is not limited to the current timeline");

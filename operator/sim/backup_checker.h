@@ -24,10 +24,10 @@ class BackupChecker {
   bool check_operator_write(const WriteRecord& r, bool deleted);
   // Checks the FairleadCluster update with which a restore replaces the members.
   void check_restore(const Json& before, const Json& after);
+  bool has_data(const Json& cluster);  // True if any started member still has its data.
 
  private:
   const Json& find(const char* resource, const Json& in_namespace_of, const std::string& name);
-  bool has_data(const Json& cluster);  // True if any started member still has its data.
   // Returns whether the cluster has a complete backup whose description contains `name_part`. The description is
   // "BACKUP for:RESTORE;", where RESTORE names the FairleadRestore that requested the backup, or is empty.
   bool has_complete_backup(const std::string& cluster_uid, const char* name_part);

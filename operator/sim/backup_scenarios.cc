@@ -118,6 +118,16 @@ void total_loss_twice(TestWorld& w) {
   settle(w);
   lose_all_volumes(w);
 }
+// The store's newest backup has the writes that the restore has discarded.
+void total_loss_after_restore(TestWorld& w) {
+  allow_repair(w);
+  back_up(w, "later");
+  w.jobs.denies_saves = true;
+  create(w, kRestores, "r", R"({"source": {"backup": "b"}, "safetyBackup": false})");
+  settle(w);
+  w.jobs.denies_saves = false;
+  lose_all_volumes(w);
+}
 void total_loss_unasked(TestWorld& w) {
   back_up(w);
   lose_all_volumes(w);
@@ -153,7 +163,13 @@ void change(TestWorld& w, const kube::Gvr& kind, const std::string& name, const 
   w.user(kube::Verb::kMergePatch, kind, {{"spec", Json::parse(spec)}}, {kKey.ns, name});
 }
 
-void configure_store(TestWorld& w) { change(w, kClusters, kKey.name, "{" + kBackup + "}"); }
+void configure_store(TestWorld& w) {
+  if (w.server.find(kube::gvr::kSecrets, {kKey.ns, "s3"}) == nullptr)
+    w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
+           {{"apiVersion", "v1"}, {"kind", "Secret"}, {"metadata", {{"name", "s3"}, {"namespace", kKey.ns}}}},
+           {kKey.ns, "s3"});
+  change(w, kClusters, kKey.name, "{" + kBackup + "}");
+}
 
 void back_up(TestWorld& w, const std::string& name) {
   configure_store(w);
@@ -177,7 +193,8 @@ std::vector<Scenario> backup_scenarios() {
   const std::string lost = "Ready=False/VolumeLost Degraded=True/VolumeLost ";
   const std::string rest = " members=0 services=0 budgets=0";
   const Json list = {{"mode", "Static"}}, registry = {{"mode", "Discovery"}, {"discovery", {{"embedded", true}}}};
-  const std::string in_place = saved + saved + restored + two;
+  const std::string in_place = saved + saved + saved + restored + " stored=3";
+  const std::string repaired = saved + saved + restored + two;
   return {
       {"backup with a drill", 3, drill, healthy(3) + saved + one, 11, "Delete", list, "Auto"},
       {"backup denied", 1, deny_backup, healthy(1) + denied, 11},
@@ -194,19 +211,22 @@ std::vector<Scenario> backup_scenarios() {
       {"restore as a dry run", 1, dry_run,
        healthy(1) + saved + " restore=Complete/DryRunSucceeded" + one + " retained=1", 31, "Retain"},
       {"restore of a damaged backup", 1, restore_damaged, healthy(1) + saved + " restore=Failed/Damaged" + one, 31},
-      {"restore whose Job is killed", 1, kill_restore, healthy(1, 1) + saved + restored + one, 61},
+      {"restore whose Job is killed", 1, kill_restore, healthy(1, 1) + saved + saved + restored + " stored=3", 61},
       {"restore without its safety backup", 1, deny_safety_backup,
        healthy(1) + saved + denied + " restore=Failed/SafetyBackupFailed" + one, 61},
       {"restore cancelled", 1, cancel_restore, healthy(1) + saved + one, 23},
       {"restore of another cluster", 1, restore_other, healthy(1) + " restore=Failed/OtherCluster" + one, 61},
       {"restore with passwords", 1, restore_locked, healthy(1) + " restore=Failed/AuthEnabledInSnapshot" + one, 61},
-      {"restore with passwords reset", 1, restore_unlocked, healthy(1, 1) + restored + one, 61},
-      {"restore at bootstrap from a bucket", 1, begin_from_bucket, healthy(3) + restored + one, 151},
+      {"restore with passwords reset", 1, restore_unlocked, healthy(1, 1) + saved + restored + two, 61},
+      {"restore at bootstrap from a bucket", 1, begin_from_bucket, healthy(3) + saved + restored + two, 151},
       {"restore at bootstrap from a kept volume", 1, begin_from_volume, healthy(1, 1) + restored + " retained=1", 61,
        "Retain"},
-      {"total loss", 3, total_loss, healthy(3) + saved + restored + one, 151},
-      {"total loss twice", 1, total_loss_twice, healthy(1) + saved + restored + one, 61},
-      {"total loss by wiped disks", 3, wipe_disks, healthy(3, 3) + saved + restored + one, 251},
+      {"total loss", 3, total_loss, healthy(3) + repaired, 151},
+      {"total loss twice", 1, total_loss_twice, healthy(1) + saved + saved + saved + restored + " stored=3", 61},
+      {"total loss after a restore", 1, total_loss_after_restore,
+       healthy(1, 1) + saved + saved + saved + denied + restored + " restore=Complete/RestoredWithoutBackup stored=3",
+       61},
+      {"total loss by wiped disks", 3, wipe_disks, healthy(3, 3) + repaired, 251},
       {"total loss left to people", 1, total_loss_unasked,
        lost + "pods=0 ready=0 volumes=0 members=1 services=2 budgets=1" + saved + one, 5},
       {"total loss but for one", 3, lose_all_but_one,

@@ -5,6 +5,7 @@
 
 #include "operator/controller/metrics.h"
 #include "operator/controller/results.h"
+#include "operator/plan/plan.h"
 #include "operator/sim/backup_scenarios.h"
 
 namespace fairlead::apisim {
@@ -46,16 +47,24 @@ class Backups : public testing::Test {
     settle();
   }
 
+  // Returns the location of the backup with which the last restore ended.
+  std::string last_restored_backup() {
+    plan::LastRestore last;
+    last.uid = get(kClusters, "demo")["status"]["intent"]["lastRestore"]["uid"];
+    return location(plan::restored_backup_name("demo", last));
+  }
+
   TestWorld w{Json::object({{"replicas", 1}}), ServerOptions{.show_owners = false}};
 };
 
 TEST_F(Backups, RestoringTwiceDoesNotBringTheSafetyBackupBack) {
   back_up(w, "old");
   back_up(w, "new");
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(restore("{}"), "Restored");
-    EXPECT_EQ(served().origin, location("new"));
-  }
+  EXPECT_EQ(restore("{}"), "Restored");
+  EXPECT_EQ(served().origin, location("new"));
+  const std::string after_restore = last_restored_backup();
+  EXPECT_EQ(restore("{}"), "Restored");
+  EXPECT_EQ(served().origin, after_restore);
   EXPECT_EQ(restore(R"({"source": {"backup": "old"}})"), "Restored");
   EXPECT_EQ(served().origin, location("old"));
   const Json last = get(kClusters, "demo")["status"]["lastRestore"];
@@ -155,6 +164,7 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   w.server.advance_ms(120'000);
   settle();
   const std::string origin = served().origin;
+  w.jobs.stored.erase(last_restored_backup());
   lose_all_volumes(w);
   settle();
   ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");

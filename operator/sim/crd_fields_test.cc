@@ -103,9 +103,10 @@ TEST(CrdFields, Cluster) {
 }
 TEST(CrdFields, Member) { expect_agreement<Member>("members", {}); }
 TEST(CrdFields, Operation) {
-  expect_agreement<plan::Request>("operations", {{"spec.clusterRef", "spec.recoverQuorum.acceptDataLoss",
-                                                  "spec.rotateCertificates", "spec.promote.acceptDataLoss"},
-                                                 {"spec.ttlSecondsAfterFinished"}});
+  expect_agreement<plan::Request>("operations",
+                                  {{"spec.clusterRef", "spec.recoverQuorum.acceptDataLoss", "spec.rotateCertificates",
+                                    "spec.promote.acceptDataLoss", "spec.reseed.acceptDataLoss", "spec.listBackups"},
+                                   {"spec.ttlSecondsAfterFinished"}});
 }
 TEST(CrdFields, Backup) { expect_agreement<plan::Backup>("backups", {{"spec.clusterRef", "spec.timeoutSeconds"}}); }
 TEST(CrdFields, Schedule) {

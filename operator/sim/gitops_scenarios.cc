@@ -78,6 +78,26 @@ void repeat_restore(TestWorld& w) {
   create(w, kRestores, "r", spec);
 }
 
+void forget_objects(TestWorld& w) {
+  for (const kube::Gvr& kind : {ops::gvr::kBackups, kRestores})
+    for (const ObjectPtr& object : w.server.all(kind)) w.user(Verb::kDelete, kind, {}, kube::key_of(*object));
+}
+void recreate_beside_store(TestWorld& w) {
+  configure_store(w);
+  apply_again(w, kube::Propagation::kBackground, [&] { forget_objects(w); });
+}
+void repeat_restore_after_recreation(TestWorld& w) {
+  const std::string spec = R"({"id": "once", "safetyBackup": false})";
+  back_up(w);
+  edit(w, R"({"bootstrap": {"restoreIfExists": true}})");
+  create(w, kRestores, "r", spec);
+  rest(w);
+  if (kube::string_at(*w.server.find(kClusters, kKey), {"spec", "storage", "reclaim"}) == "Retain")
+    edit(w, R"({"backup": null})");  // Only the volumes have the ID.
+  apply_again(w, kube::Propagation::kBackground, [&] { forget_objects(w); });
+  create(w, kRestores, "r", spec);
+}
+
 // ---- volumes ----
 
 void protect(TestWorld& w) { edit(w, R"({"deletionProtection": true})"); }
@@ -175,13 +195,18 @@ std::vector<Scenario> gitops_scenarios() {
       {"recreated without its TLS", 3, recreate_without_tls, healthy(3) + " retained=3", 397, "Retain", embedded,
        "Auto"},
       {"recreated empty", 1, recreate_empty, healthy(1, 1) + " retained=2 earlier_data", 61, "Retain"},
-      {"recreated from a backup", 1, recreate_with_store, healthy(1) + saved + " restore=Complete/Restored stored=1",
-       97},
+      {"recreated from a backup", 1, recreate_with_store,
+       healthy(1) + saved + saved + " restore=Complete/Restored stored=2", 97},
       {"recreated without backups", 1, recreate_without_backups, healthy(1), 97},
       {"recreated with an unreadable store", 1, recreate_with_unreadable_store,
        stalled("RestoreFailed", 0, 0) + " restore=Failed/AccessDenied", 61},
       {"restore with an ID repeated", 1, repeat_restore,
-       healthy(1, 1) + saved + " restore=Complete/AlreadyRestored stored=1", 31},
+       healthy(1, 1) + saved + saved + " restore=Complete/AlreadyRestored stored=2", 31},
+      {"recreated beside a store with data", 1, recreate_beside_store, healthy(1) + " stored=1 earlier_data", 61},
+      {"recreated on volumes with a restore ID", 1, repeat_restore_after_recreation,
+       healthy(1, 1) + " restore=Complete/AlreadyRestored stored=2 retained=2", 61, "Retain"},
+      {"recreated from a backup with a restore ID", 1, repeat_restore_after_recreation,
+       healthy(1) + saved + " restore=Complete/Restored restore=Complete/AlreadyRestored stored=4", 97},
       {"volumes protected", 3, protect, healthy(3) + " retained=3", 31},
       {"volumes protected, one leaves", 3, protect_and_shrink, healthy(2) + " retained=2", 97},
       {"volumes protected, then deleted", 1, protect_and_delete,

@@ -71,6 +71,12 @@ class RaftMembers : public member::Client {
 
   // ---- set by the simulated replicator and archiver ----
   plan::ReplicationState replication{plan::Role::kPrimary};
+  std::function<plan::SourceState()> source_state = [] { return plan::SourceState(); };
+  std::function<Status(const member::Demotion&)> demote_cluster;
+  plan::SourceState ask_source(const member::Source& /*source*/) override { return source_state(); }
+  Status demote(const member::Target& /*voter*/, const member::Demotion& demotion) override {
+    return demote_cluster(demotion);
+  }
   std::map<std::string, std::string> archiver_statuses;  // by pod UID
   std::string archiver_status(const member::Target& pod) override { return archiver_statuses[pod.key]; }
 

@@ -131,6 +131,7 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
     MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &failure);
     if (process != nullptr) {
       answer = status_of(*process);
+      answer.fairlead_version = "0.3.0";
       answer.revision = clients_[process->data().token].revision_base + static_cast<int64_t>(process->state().writes);
       failure = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
       if (!answer.learner) probe_cluster(target.name, *process, &round);

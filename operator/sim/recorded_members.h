@@ -42,6 +42,12 @@ class RecordedMembers : public member::Client {
     return members_.auth_state(voter, password);
   }
   std::string archiver_status(const member::Target& pod) override { return members_.archiver_status(pod); }
+  plan::SourceState ask_source(const member::Source& source) override { return members_.ask_source(source); }
+  Status demote(const member::Target& voter, const member::Demotion& demotion) override {
+    append_target(voter);
+    append({"demote", std::to_string(demotion.epoch), std::to_string(demotion.timeline)});
+    return members_.demote(voter, demotion);
+  }
   Status set_auth(const member::Target& voter, const std::string& password) override {
     append_target(voter);
     append({"set auth", password});

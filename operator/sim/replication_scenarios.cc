@@ -4,6 +4,7 @@
 
 #include "operator/controller/agents.h"
 #include "operator/sim/backup_scenarios.h"
+#include "operator/sim/pair_scenarios.h"
 
 namespace fairlead::apisim {
 
@@ -11,33 +12,30 @@ namespace {
 
 using ops::gvr::kClusters;
 using ops::gvr::kOperations;
-using Step = std::function<void(TestWorld&)>;
-
-// The cluster converges between the steps. Faults are injected after the last one.
-Step in_order(std::vector<Step> steps) {
-  return [steps = std::move(steps)](TestWorld& w) {
-    for (const Step& step : steps) {
-      EXPECT_TRUE(&step == &steps.front() || w.drive()) << w.end_state();
-      step(w);
-    }
-  };
-}
-
-Step set_spec(const char* spec) {
-  return [spec](TestWorld& w) { change(w, kClusters, kKey.name, spec); };
-}
-
-Step apply_object(const kube::Gvr& kind, const char* name, const char* spec) {
-  return [=](TestWorld& w) {
-    if (w.server.find(kind, {kKey.ns, name}) == nullptr) create(w, kind, name, spec);
-  };
-}
 
 void wait_two_days(TestWorld& w) { w.server.advance_ms(int64_t{2} * 86'400'000); }
 
 void evict_agents(TestWorld& w) {
   for (const ObjectPtr& pod : w.server.all(kube::gvr::kPods))
     EXPECT_TRUE(!kube::labels_of(*pod).contains(ops::kLabelAgentOf) || w.kubelet.fail_pod(kube::key_of(*pod)).is_ok());
+}
+
+// The node stops, and Kubernetes marks the pods on it as not ready.
+void lose_node_of_archiver(TestWorld& w) {
+  const Json status = Json::parse(R"({"status": {"conditions": [{"type": "ContainersReady", "status": "True"},
+                                                                {"type": "Ready", "status": "False"}]}})");
+  for (const ObjectPtr& pod : w.server.all(kube::gvr::kPods)) {
+    if (!kube::labels_of(*pod).contains(ops::kLabelAgentOf)) continue;
+    w.kubelet.stop_node(kube::string_at(*pod, {"spec", "nodeName"}));
+    EXPECT_TRUE(Client(w.server, "kubelet")
+                    .merge_patch(kube::gvr::kPods, kube::key_of(*pod), status, {"kubelet", "status"})
+                    .is_ok());
+  }
+}
+
+void rotate_credentials(TestWorld& w) {
+  w.user(kube::Verb::kMergePatch, kube::gvr::kSecrets, {{"data", {{"AWS_ACCESS_KEY_ID", base64("next")}}}},
+         {kKey.ns, "s3"});
 }
 
 void require_root_password(TestWorld& w) {
@@ -65,7 +63,8 @@ std::vector<Scenario> standby_scenarios() {
   const Step abort_midway = [=](TestWorld& w) { switchover(w), w.drive_rounds(5), abort(w); };
   const std::string one = healthy(1), done = " operation=Complete/Promoted";
   const std::string in_sync = " replicate Replicating=True/InSync role=standby source=primary timelines=";
-  const std::string standby = in_sync + "1", primary = " role=primary source=demoted timelines=2";
+  const std::string standby = in_sync + "1",
+                    primary = " PairHealthy=False/NoStandby role=primary source=demoted timelines=2";
   const Json list = {{"mode", "Static"}};
   return {
       {"standby created", 1, follow, one + standby, 31, "Delete", list, "Off", true},
@@ -87,11 +86,17 @@ std::vector<Scenario> standby_scenarios() {
       {"standby switched back and reapplied", 1, in_order({follow, switchover, switch_back, wait_two_days, switchover}),
        one + " operation=Complete/Superseded" + in_sync + "3", 7},
       {"standby promoted by force", 1, in_order({follow, lose_source, promote}),
-       one + done + " fence Replicating=False/SourceNotDemoted role=primary source=primary timelines=2", 23},
+       one + done +
+           " fence Replicating=False/SourceNotDemoted PairHealthy=Unknown/SourceUnchecked role=primary source=primary "
+           "timelines=2",
+       23},
       {"standby demotes its former source", 1, in_order({follow, lose_source, promote, evict_agents, source_returns}),
        one + done + " fence" + primary, 7},
-      {"standby drilled and reapplied", 1, in_order({follow, set_spec(R"({"replication": null})"), promote, follow}),
-       one + done + " role=primary source=primary timelines=2", 7},
+      {"standby promoted without its source", 1,
+       in_order({follow, set_spec(R"({"replication": null})"), promote, follow}),
+       "Ready=False/TwoPrimaries Degraded=True/TwoPrimaries" + one.substr(one.find(" pods=")) + done +
+           " PairHealthy=False/TwoPrimaries role=primary source=primary timelines=2",
+       7},
       {"standby promoted by mistake", 1, in_order({follow, promote}), one + " operation=Failed/SourceAlive" + standby,
        11},
       {"standby restored by mistake", 1,
@@ -110,16 +115,21 @@ std::vector<Scenario> archive_scenarios() {
   const Step repair = set_spec(R"({"repair": {"totalLoss": "RestoreLatestVerified"}})");
   const Step remove = [](TestWorld& w) { w.user(kube::Verb::kDelete, kClusters, {}); };
   const std::string one = healthy(1), on = " archive Archiving=True/InSync", restored = " restore=Complete/Restored";
+  const std::string saved = " backup=Complete/Saved";
   return {
       {"archive enabled", 1, archive, one + on, 7},
       {"archive reconfigured", 1,
        in_order({archive, set_spec(R"({"backup": {"continuous": {"recoveryWindow": "1h"}}})")}), one + on, 23},
       {"archive disabled", 1, in_order({archive, set_spec(R"({"backup": {"continuous": null}})")}), one, 11},
       {"archive pod evicted", 1, in_order({archive, evict_agents}), one + on, 11},
-      {"archive restored to a revision", 1, in_order({archive, to_revision}), healthy(1, 1) + restored + on, 61},
+      {"archive pod loses its node", 1, in_order({archive, lose_node_of_archiver}), one + " archive" + on, 11},
+      {"archive gets new credentials", 1, in_order({archive, rotate_credentials}), one + on, 11},
+      {"archive restored to a revision", 1, in_order({archive, to_revision}),
+       healthy(1, 1) + saved + restored + " stored=1" + on, 61},
       {"archive restored outside its window", 1, in_order({archive, too_early}),
        one + " restore=Failed/InvalidArgument" + on, 61},
-      {"archive repairs a total loss", 1, in_order({archive, repair, lose_all_volumes}), one + restored + on, 61},
+      {"archive repairs a total loss", 1, in_order({archive, repair, lose_all_volumes}),
+       one + saved + restored + " stored=1" + on, 61},
       {"archive of a deleted cluster", 1, in_order({archive, remove}),
        "gone pods=0 ready=0 volumes=0 members=0 services=0 budgets=0 backup=Complete/Saved stored=1", 31},
   };
@@ -127,9 +137,29 @@ std::vector<Scenario> archive_scenarios() {
 
 }  // namespace
 
+Step in_order(std::vector<Step> steps) {
+  return [steps = std::move(steps)](TestWorld& w) {
+    for (const Step& step : steps) {
+      EXPECT_TRUE(&step == &steps.front() || w.drive()) << w.end_state();
+      step(w);
+    }
+  };
+}
+
+Step set_spec(const char* spec) {
+  return [spec](TestWorld& w) { change(w, kClusters, kKey.name, spec); };
+}
+
+Step apply_object(const kube::Gvr& kind, const char* name, const char* spec) {
+  return [=](TestWorld& w) {
+    if (w.server.find(kind, {kKey.ns, name}) == nullptr) create(w, kind, name, spec);
+  };
+}
+
 std::vector<Scenario> replication_scenarios() {
   std::vector<Scenario> all = standby_scenarios();
   for (Scenario& scenario : archive_scenarios()) all.push_back(std::move(scenario));
+  for (Scenario& scenario : pair_scenarios()) all.push_back(std::move(scenario));
   return all;
 }
 

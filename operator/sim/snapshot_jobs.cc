@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "operator/controller/results.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -22,9 +23,18 @@ Json manifest(const std::string& url, const SnapshotJobs::StoredSnapshot& s) {
   return {{"location", url},
           {"name", s.name},
           {"created", kube::format_time(s.time_ms)},
+          {"timeline", hex(s.timeline)},
           {"revision", s.contents.revision},
           {"snapshot", {{"bytes", 4096}, {"sha256", "5a"}}},
           {"object", {{"bytes", 512}}}};
+}
+
+bool is_on_line(const SnapshotJobs::StoredSnapshot& s, const std::optional<std::string>& ancestry) {
+  if (!ancestry) return true;
+  return std::ranges::any_of(split(*ancestry, ','), [&](const std::string& entry) {
+    const std::vector<std::string> parts = split(entry, ':');
+    return parts[0] == hex(s.timeline) && (parts.size() == 1 || s.contents.revision <= std::stoll(parts[1]));
+  });
 }
 
 }  // namespace
@@ -59,7 +69,10 @@ void SnapshotJobs::run(const Json& pod) {
   const Json& command = command_of(pod);
   Json result;
   if (!killed || kill == Kill::kAfterWork) {
-    result = command[2] == "save" ? save(pod) : command[2] == "restore" ? restore(pod) : remove(command[3]);
+    result = command[2] == "save"      ? save(pod)
+             : command[2] == "restore" ? restore(pod)
+             : command[2] == "list"    ? list(command[3])
+                                       : remove(command[3]);
   }
   const std::string reason = string_at(result, {"reason"});
   const int code = killed                           ? kExitKilled
@@ -79,12 +92,18 @@ Json SnapshotJobs::save(const Json& pod) {
     const std::string name = *flag(pod, "--name");
     const std::string url = *flag(pod, "--to") + "/" + name + "/" + std::to_string(server_.resource_version()) + "-r" +
                             std::to_string(contents->revision);
-    return manifest(url, stored[url] = {*contents, name, server_.time_ms(), damages_saves});
+    return manifest(url, stored[url] = {*contents, name, server_.time_ms(), damages_saves, 0,
+                                        members_.replication.current_branch(), flag(pod, "--note").value_or("")});
   }
   return failure("ClusterUnavailable");
 }
 
 void SnapshotJobs::archive(const Json& pod) {
+  const ObjectPtr secret = server_.find(kube::gvr::kSecrets, {kube::namespace_of(pod), "s3"});
+  const Json credentials = secret == nullptr ? Json() : at(*secret, {"data"});
+  if (credentials_.try_emplace(kube::uid_of(pod), credentials).first->second != credentials ||
+      (ops::is_condition_true(pod, "ContainersReady") && !ops::is_condition_true(pod, "Ready")))
+    return void(members_.archiver_statuses.erase(kube::uid_of(pod)));
   const std::string name = flag(pod, "--name").value_or("");
   for (const ObjectPtr& member : server_.all(kube::gvr::kPods))
     if (const auto contents = members_.take_snapshot(kube::key_of(*member), false))
@@ -125,7 +144,8 @@ Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) 
   const auto source = command_of(pod)[3].get<std::string>();
   std::multimap<int64_t, std::string, std::greater<>> found;
   for (const auto& [url, s] : stored) {
-    if (url == source || url.starts_with(source + "/")) found.emplace(s.time_ms, url);
+    if ((url == source || url.starts_with(source + "/")) && is_on_line(s, flag(pod, "--ancestry")))
+      found.emplace(s.time_ms, url);
   }
   int skipped = 0;
   for (const auto& [time, url] : found) {
@@ -167,6 +187,21 @@ Json SnapshotJobs::restore(const Json& pod) {
   const bool bumped = flag(pod, "--mark-compacted").has_value();
   const bool filled = volume.empty() || members_.fill_volume(volume, command_of(pod), contents, bumped).is_ok();
   return filled ? result : failure("InvalidArgument");
+}
+
+Json SnapshotJobs::list(const std::string& url) const {
+  if (denies_reads) return failure("AccessDenied");
+  std::multimap<int64_t, const StoredSnapshot*, std::greater<>> found;
+  for (const auto& [location, s] : stored)
+    if (location.starts_with(url + "/")) found.emplace(s.time_ms, &s);
+  Json result = {{"histories", Json::array()}};
+  for (const auto& [time_ms, s] : found) {
+    if (!s->note.empty()) result.emplace("note", s->note);
+    if (s->contents.revision > 1)
+      result["histories"].push_back(
+          {{"name", s->name}, {"timeline", hex(s->timeline)}, {"revision", s->contents.revision}});
+  }
+  return result;
 }
 
 Json SnapshotJobs::remove(const std::string& url) {

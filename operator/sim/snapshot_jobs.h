@@ -1,4 +1,4 @@
-// Simulates `fairleadctl snapshot save`, `archive`, `restore` and `delete` in pods. It reads each pod's command and
+// Simulates `fairleadctl snapshot save`, `archive`, `restore`, `list` and `delete` in pods. It reads each pod's command and
 // volumes, and writes the result to the termination message.
 #pragma once
 
@@ -26,6 +26,8 @@ class SnapshotJobs {
     int64_t time_ms = 0;
     bool damaged = false;
     int64_t v2_index = 0;  // index of the v2 store
+    uint64_t timeline = 0;
+    std::string note = {};
   };
   std::map<std::string, StoredSnapshot> stored;  // by URL
   std::vector<StoredSnapshot> archived;          // the points of the continuous backup, oldest first
@@ -47,13 +49,15 @@ class SnapshotJobs {
   Json read_archive(const Json& pod, RaftMembers::Contents* contents) const;
   Json save(const Json& pod);  // Each command returns the JSON for the termination message.
   Json restore(const Json& pod);
+  Json list(const std::string& url) const;
   Json remove(const std::string& url);
   std::string claim_uid(const Json& pod, const std::string& volume) const;
   Json read_store(const Json& pod, RaftMembers::Contents* contents) const;  // Loads the snapshot to restore.
 
   Server& server_;  // the simulated API server
   RaftMembers& members_;
-  std::map<std::string, int> attempts_;  // by the Job's UID
+  std::map<std::string, int> attempts_;      // by the Job's UID
+  std::map<std::string, Json> credentials_;  // that each archiver has started with, by its pod's UID
   bool removed_last_good_ = false;
 };
 

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "operator/apiserver/job_controller.h"
 #include "operator/controller/agents.h"
 #include "operator/controller/log.h"
@@ -200,7 +202,10 @@ std::string TestWorld::end_state() const {
   for (const auto& [what, kind] : {std::pair{" operation=", ops::gvr::kOperations},
                                    {" backup=", ops::gvr::kBackups},
                                    {" restore=", ops::gvr::kRestores}}) {
-    for (const auto& object : server.all(kind, "ns")) text += what + end_of(*object);
+    std::vector<std::string> ends;
+    for (const auto& object : server.all(kind, "ns")) ends.push_back(end_of(*object));
+    if (kind == ops::gvr::kBackups) std::ranges::sort(ends);  // Some of their names have a hash of a UID.
+    for (const std::string& end : ends) text += what + end;
   }
   if (!jobs.stored.empty()) add("stored", jobs.stored.size());
   if (count(ops::gvr::kJobs) != 0) add("jobs", count(ops::gvr::kJobs));
@@ -214,6 +219,8 @@ std::string TestWorld::end_state() const {
   for (const std::string& agent : agents) text += " " + agent;
   for (const std::string type : {"Replicating", "Archiving"})
     if (!condition(type).is_null()) text += " " + type + "=" + status_and_reason(type);
+  if (!condition("PairHealthy").is_null() && !status_and_reason("PairHealthy").starts_with("True"))
+    text += " PairHealthy=" + status_and_reason("PairHealthy");
   return text + replication.summary();
 }
 

@@ -68,6 +68,30 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.name }} lags behind its source or cannot reach it."
           description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details."
+      - alert: FairleadTwoPrimaries
+        expr: max without (instance, pod) (fairlead_operator_two_primaries) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Cluster {{ $labels.name }} and its source both accept writes."
+          description: "Keep the clients away from one of them. See docs/kubernetes/standby.md#make-a-cluster-a-standby-again."
+      - alert: FairleadPairUnhealthy
+        expr: max without (instance, pod, status) (fairlead_operator_cluster_condition{type="PairHealthy",status!="True"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.name }} and its source do not protect each other."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details."
+      - alert: FairleadEarlierDataUnknown
+        expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="EarlierData",status="Unknown"}) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.name }} may have started empty, because its backup store cannot be read."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/runbooks.md#earlier-data."
       - alert: FairleadArchiveLagging
         expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="Archiving",status="False"}) == 1
         for: 5m

@@ -127,4 +127,5 @@ spec:
                   sha256: {type: string, maxLength: 64, description: Checksum of the snapshot before compression.}
                   keys: {type: integer, format: int64, description: Number of keys found when the snapshot was restored.}
                   hash: {type: integer, format: int64, description: "Hash of the restored keys and values, as etcd's HashKV request computes it."}
+                  timeline: {type: string, maxLength: 16, description: "ID of the timeline that the snapshot belongs to, if it records one."}
                   skipped: {type: integer, format: int64, description: Number of newer backups that a restore skipped because they are damaged.}

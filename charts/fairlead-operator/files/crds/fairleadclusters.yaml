@@ -66,8 +66,8 @@ spec:
               message: "spec.auth requires spec.tls, so that passwords are not sent in plain text"
             - rule: "!has(self.repair) || self.repair.totalLoss == 'Wait' || has(self.backup)"
               message: "repair.totalLoss RestoreLatestVerified requires spec.backup.store"
-            - rule: "!has(self.replication) || !has(self.repair) || self.repair.totalLoss == 'Wait'"
-              message: "with spec.replication, repair.totalLoss must be Wait, because an automatic restore could create a second primary"
+            - rule: "!has(self.replication) || !has(self.replication.source.archive) || !has(self.repair) || self.repair.totalLoss == 'Wait'"
+              message: "with replication.source.archive, repair.totalLoss must be Wait, because an automatic restore could create a second primary"
             - rule: "!has(self.replication) || !has(self.replication.source.passwordSecret) || (has(self.tls) && self.tls.mode != 'Off')"
               message: "a standby of a source with passwords requires spec.tls, because the operator authenticates with a certificate"
             - rule: "!has(self.replication) || !has(self.replication.source.archive) || has(self.replication.source.archive.store) || has(self.backup)"
@@ -352,7 +352,7 @@ spec:
                 required: [source]
                 properties:
                   initialRole:
-                    description: The role in which a cluster without data starts. A Primary accepts writes, and copies from the source only after a switchover has made it a standby. For a Standby, bootstrap.restoreIfExists reuses earlier volumes but never restores a backup.
+                    description: The role in which a new pair starts. It applies only while neither this cluster nor its source has data, and need not be changed after a switchover. A cluster without data always follows a source that is a primary with data.
                     type: string
                     enum: [Standby, Primary]
                     default: Standby
@@ -681,8 +681,8 @@ spec:
                 type: object
                 required: [token, members]
                 x-kubernetes-validations:
-                - rule: "self.token == oldSelf.token || (has(self.operation) && self.operation.kind in ['RecoverQuorum', 'Restore'])"
-                  message: "status.intent.token (the initial cluster token) can only be changed by a restore or a quorum recovery"
+                - rule: "self.token == oldSelf.token || (has(self.operation) && self.operation.kind in ['RecoverQuorum', 'Restore', 'Reseed'])"
+                  message: "status.intent.token (the initial cluster token) can only be changed by a restore, a quorum recovery or a reseed"
                 - rule: "self.members.all(m, oldSelf.members.all(o, o.name != m.name || ((!has(o.volumeUID) || (has(m.volumeUID) && m.volumeUID == o.volumeUID)) && (!has(o.memberUID) || (has(m.memberUID) && m.memberUID == o.memberUID)) && (!has(o.memberID) || (has(m.memberID) && m.memberID == o.memberID)) && (!has(o.started) || !o.started || (has(m.started) && m.started)))))"
                   message: "volumeUID, memberUID, memberID and started cannot be changed once they are set"
                 - rule: "!has(oldSelf.operations) || (has(self.operations) && self.operations >= oldSelf.operations)"
@@ -730,7 +730,7 @@ spec:
                         name: {type: string, minLength: 1, maxLength: 63, description: Name of the removed member.}
                         memberID: {type: string, maxLength: 16, description: ID of the removed member.}
                         keepVolume: {type: boolean, description: "True if the member's volume holds the data from before a restore or quorum recovery. The operator keeps such a volume while the cluster exists, so delete it when you do not need it."}
-                        scratch: {type: boolean, description: True if the volume was created for a restore that was not carried out. It is deleted regardless of spec.storage.reclaim.}
+                        scratch: {type: boolean, description: True if the volume was created for a restore that was not carried out or has the data of a drill. It is deleted regardless of spec.storage.reclaim.}
                   operations:
                     description: Sequence number of the latest membership change.
                     type: integer
@@ -738,6 +738,17 @@ spec:
                     minimum: 0
                   foundingUID: {type: string, maxLength: 64, description: "UID of the earlier FairleadCluster of this name, whose members this cluster has adopted."}
                   previousImage: {type: string, maxLength: 512, description: "The previous image, while a rolling update is in progress."}
+                  gate: {type: string, enum: [Open, UntilStandby, UntilChecked], description: "Whether the members reject clients until the cluster has become a standby, or until its source is known to be no primary."}
+                  sourceChecks: {type: integer, format: int32, description: Number of times that the operator has decided the cluster's role.}
+                  seeded: {type: boolean, description: True if the cluster's data comes from its source.}
+                  reseededBy: {type: string, maxLength: 64, description: UID of the last FairleadOperation that replaced the data with the source's.}
+                  ancestry: {type: string, maxLength: 1024, description: "The timelines of the cluster's data, which an automatic restore follows."}
+                  storeCheck:
+                    description: The search of the backup store for backups of earlier clusters with this name.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  envSecrets: {type: string, maxLength: 64, description: A hash of the Secrets that spec.pods.env refers to.}
+                  envSecretChanges: {type: integer, format: int32, description: Number of times that those Secrets have changed. Each change starts a rolling update.}
                   restoreIDs:
                     description: The IDs of completed FairleadRestores.
                     type: array
@@ -775,7 +786,7 @@ spec:
                     type: object
                     required: [kind, member]
                     properties:
-                      kind: {type: string, maxLength: 64, description: "AddMember, RemoveMember, RecoverQuorum or Restore."}
+                      kind: {type: string, maxLength: 64, description: "AddMember, RemoveMember, RecoverQuorum, Restore or Reseed."}
                       member: {type: string, maxLength: 63, description: Name of the member being added or removed.}
                       reason: {type: string, maxLength: 128, description: Reason for the change.}
                       deadline: {type: string, format: date-time, description: A new member that has not responded by this time is removed.}
