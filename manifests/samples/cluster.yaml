@@ -13,6 +13,6 @@ spec:
     mode: Auto    # Creates a CA for the cluster. Without this block, TLS is disabled.
   storage:
     size: 1Gi
-    reclaim: Delete    # Deleting the cluster deletes its volumes and data. Retain keeps them.
+    reclaim: Retain    # The volumes outlive the cluster. With Delete, deleting the cluster also deletes its data.
     # hostPath volumes, the usual default on single-node clusters, ignore fsGroup. Omit this for other storage.
     fixPermissions: true
