@@ -41,6 +41,9 @@ REFUSED = {
         "proxy.enabled=yes": "/proxy/enabled",
         "proxy.arg[0]=x": "arg",
         "networkPolicy.clientsFrom[0].x=1": "x",
+        "networkPolicy.standbys[0].namespace=west": "name",
+        "networkPolicy.existingMembers[0].x=1": "existingMembers",
+        "networkPolicy.extraEgress[0].port=1": "port",
         "dashboard.enable=true": "enable",
         "name=Demo": "'Demo' cannot be the name",
         "backupSchedules.a.schedule=@daily": "spec.backup.store",
@@ -192,6 +195,77 @@ def test_proxies_use_tls_where_members_do():
     assert endpoint(given, "--set=proxy.certificateSecret=web-client") == "https"
     with pytest.raises(HelmError, match=r"proxy\.certificateSecret"):
         endpoint(given)
+
+
+def policy_rules(name: str, spec: Json, **values: object) -> list[Json]:
+    """Returns the rules of one NetworkPolicy. The scenario `network` of ../operator tests them with real connections."""
+    settings = json.dumps({"enabled": True, "egress": True, **values})
+    found = objects(template(CLUSTER, f"--set-json=spec={json.dumps(spec)}", f"--set-json=networkPolicy={settings}"))
+    (policy,) = (body["spec"] for body in found if (body["kind"], body["metadata"]["name"]) == ("NetworkPolicy", name))
+    return list(policy.get("ingress") or policy["egress"])
+
+
+def test_policy_admits_the_source_and_listed_standbys():
+    spec = {"replication": {"source": {"clusterRef": {"name": "beside"}}}}
+    standbys = [{"name": "far", "namespace": "123", "operatorNamespace": "other"}]
+    peers = [peer for peer in policy_rules("demo", spec, standbys=standbys)[1]["from"] if "namespaceSelector" in peer]
+    assert {(*peer["namespaceSelector"]["matchLabels"].values(), *peer["podSelector"]["matchLabels"].values()) for peer in peers} == {
+        ("default", "beside"),
+        ("123", "far"),
+        ("other", "fairlead-operator"),
+        ("fairlead-system", "fairlead-operator"),
+    }
+
+
+@pytest.mark.parametrize(
+    "discovery, ports",
+    [
+        ({"url": "https://discovery.example.com/abc"}, [443]),
+        ({"url": "http://[2001:db8::1]/abc"}, [80]),
+        ({"url": "https://[2001:db8::1]:8443/abc"}, [8443]),
+        ({"endpoints": ["a:2379", "http://b:12379"]}, [2379, 12379]),
+    ],
+)
+def test_policy_allows_the_ports_of_a_discovery_service(discovery, ports):
+    extra = {"ports": [{"port": 3128}]}
+    rules = policy_rules("demo-members-egress", {"bootstrap": {"mode": "Discovery", "discovery": discovery}}, extraEgress=[extra])
+    assert rules[2:] == [{"ports": [{"port": port} for port in ports]}, extra]
+
+
+def test_policy_opens_the_peer_port_only_for_a_takeover():
+    join, old = {"bootstrap": {"mode": "JoinExisting", "joinExisting": {"endpoints": ["a:2379"]}}}, [{"ipBlock": {"cidr": "192.0.2.0/24"}}]
+
+    def strangers(spec: Json, **values: object) -> list[Json]:
+        return list(policy_rules("demo", spec, **values)[0]["from"][1:])
+
+    assert strangers(join) == [{"podSelector": {}}]
+    assert strangers(join, existingMembers=old) == old
+    assert strangers(join, existingMembers=[]) == strangers({}, existingMembers=old) == []
+    # A rule without peers would allow every address.
+    assert all(rule.get("to") or rule.get("ports") for rule in policy_rules("demo-members-egress", join, clientsFrom=[]))
+
+
+def test_volume_size_is_left_to_the_crd():
+    """The chart must not own a size that the user has not set, and the default must remain that of the released charts."""
+    for flags in ([], ["--set=spec.storage=null"]):
+        assert "size" not in objects(template(CLUSTER, *flags))[0]["spec"].get("storage", {})
+    crd = yaml.safe_load((ROOT / "manifests/crds/fairleadclusters.yaml").read_text())["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    assert crd["properties"]["spec"]["properties"]["storage"]["properties"]["size"]["default"] == "1Gi"
+
+
+def test_examples_use_the_safe_settings(work):
+    (comment,) = re.findall(r"^#   spec:\n(?:#   .*\n)+", (CHARTS / CLUSTER / "values.yaml").read_text(), re.MULTILINE)
+    found = [body for file in (ROOT / "manifests/samples").rglob("*.yaml") for body in objects(file.read_text())]
+    for values in (
+        re.sub(r"(?m)^#   ", "", comment),
+        *re.findall(r"```yaml\n(.*?)```", (CHARTS / CLUSTER / "README.md").read_text(), re.DOTALL),
+    ):
+        (work / "values.yaml").write_text(values)
+        found += objects(template(CLUSTER, f"--values={work}/values.yaml"))
+    clusters, schedules = ([body["spec"] for body in found if body["kind"] == f"Fairlead{kind}"] for kind in ("Cluster", "BackupSchedule"))
+    assert schedules and all(spec["retention"] for spec in schedules)
+    for spec in clusters:
+        assert spec["autoCompaction"] and spec["bootstrap"]["restoreIfExists"] and spec["storage"]["reclaim"] == "Retain"
 
 
 def kept(chart: str, *flags: str) -> set[str]:

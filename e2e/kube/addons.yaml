@@ -70,6 +70,8 @@ spec:
         image: localhost/coredns:dev
         imagePullPolicy: Never
         args: [-conf, /etc/coredns/Corefile]
+        # NetworkPolicies can refer to these names, which are the usual ones.
+        ports: [{name: dns, containerPort: 1053, protocol: UDP}, {name: dns-tcp, containerPort: 1053, protocol: TCP}]
         readinessProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1}
         securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
         volumeMounts:

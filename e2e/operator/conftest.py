@@ -17,9 +17,10 @@ sys.path += [str(ROOT / "e2e/upgrade"), str(ROOT / "e2e/charts")]
 from local_node import LocalNode
 from scenario import install
 
-# `release` comes first because it reinstalls the operator, and `roles` checks only the requests of the last installation.
+# `release` and `flux` come first because they reinstall the operator, and `roles` checks only the requests of the last installation.
 SCENARIOS = (
     "release",
+    "flux",
     "pod",
     "process",
     "scale",
@@ -57,14 +58,21 @@ SCENARIOS = (
     "recreated",
     "protection",
     "helm",
+    "serverside",
     "badrollout",
     "typos",
     "causes",
     "longnames",
     "deletednode",
     "hostile",
+    "network",
     "standby",
     "continuous",
+    "pair",
+    "sites",
+    "secrets",
+    "agentnode",
+    "earlierstore",
     "console",
     "roles",
 )

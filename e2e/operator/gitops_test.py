@@ -9,9 +9,9 @@ import yaml
 from bucket import bucket
 from fairlead_cluster import CLUSTER, KubeCluster, uids
 from harness import ROOT, Json, wait_for
-from kube import Namespace, kubectl, name_of
+from kube import Namespace, is_true, kubectl, name_of
 from scenario import OPERATOR, namespace, note, plugin, under_load
-from tasks import RESTORE, run_task
+from tasks import BACKUP, RESTORE, run_task
 
 RESTORE_IF_EXISTS = {"restoreIfExists": True}
 
@@ -149,8 +149,32 @@ def test_helm_upgrade_rollback_and_wait():
             cluster.reports("Stalled", "ImagePullFailed")
             _helm(program, here, "rollback", "c")
             cluster.healthy(1)
+            _resizes(program, cluster, upgrade)
             if program == "HELM4":
                 _waits(cluster, upgrade)
+
+
+def _resizes(program: str, cluster: KubeCluster, upgrade: tuple[str, ...]) -> None:
+    """An upgrade keeps the volume size that kubectl has set, also if an earlier revision set the size, as older charts always did."""
+    here = cluster.namespace
+
+    def size_after(*flags: str) -> str:
+        _helm(program, here, *upgrade, "--set=spec.paused=true", "--reset-values", *flags)  # Paused, so that no volume is replaced.
+        return str(cluster.body()["spec"]["storage"]["size"])
+
+    def resize(size: str) -> None:
+        here.patch("flc", cluster.name, {"spec": {"storage": {"size": size}}})
+
+    assert size_after() == "1Gi"
+    resize("2Gi")
+    assert size_after() == "2Gi"
+    assert size_after("--set=spec.storage.size=2Gi") == "2Gi"
+    here("annotate", "flc", cluster.name, "fairlead.io/chart-sets-storage-size-")
+    resize("3Gi")
+    assert [size_after(), size_after()] == ["3Gi", "3Gi"]
+    resize("1Gi")
+    _helm(program, here, *upgrade, "--reset-values")
+    cluster.healthy(1)
 
 
 def _waits(cluster: KubeCluster, upgrade: tuple[str, ...]) -> None:
@@ -167,3 +191,51 @@ def _waits(cluster: KubeCluster, upgrade: tuple[str, ...]) -> None:
         here("delete", "flc/unseen")
     finally:
         OPERATOR("scale", "deployment/fairlead-operator", "--replicas=1")
+
+
+def test_serverside_apply_accepts_emptied_objects():
+    """When the last field of an object is removed, server-side apply leaves null in its place, unless the object is atomic."""
+    with bucket() as s3, namespace("serverside") as here:
+        store, cluster = s3.store(here), KubeCluster.existing(here, "c")
+
+        def apply(name: str, **spec: object) -> Json:
+            body = {"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": name}, "spec": spec}
+            return dict(json.loads(here("apply", "--server-side", "-f", "-", "-o", "json", stdin=body))["spec"])
+
+        metadata = {"labels": {"a": "b"}, "annotations": {"a": "b"}}
+        filled: Json = {
+            "scheduling": {"nodeSelector": {"kubernetes.io/os": "linux"}, "affinity": {"podAffinity": {}}},
+            "pods": metadata,
+            "jobs": metadata,
+            "clientService": {"type": "ClusterIP", "annotations": {"a": "b"}},
+            "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "512Mi"}},
+            "repair": {"totalLoss": "RestoreLatestVerified"},
+            "storage": {"size": "1Gi", "reclaim": "Delete", "fixPermissions": False},
+            "bootstrap": {"mode": "Static"},
+            "tls": {"mode": "Auto", "allowHTTP": True},
+        }
+        apply("c", replicas=1, backup={"store": store, "continuous": {"recoveryWindow": "1h"}}, **filled)
+        cluster.healthy(1)
+        pods = []
+        for _ in range(2):  # The second time, the nulls become empty objects.
+            spec = apply("c", replicas=1, backup={"store": store, "continuous": {}}, **{key: {} for key in filled})
+            # For these two, null would turn the feature off.
+            assert spec["backup"]["continuous"] == {"recoveryWindow": "168h"} and spec["tls"]["mode"] == "Auto"
+            cluster.wait_until("the change to be rolled out", lambda: _has_settled(cluster))
+            assert all("a" not in pod["metadata"]["labels"] for pod in cluster.pods().values())
+            cluster.reports("Archiving", "InSync")
+            run_task(cluster, BACKUP, "Saved")
+            pods.append(uids(cluster.pods()))
+        assert pods[0] == pods[1], "applying the same manifest again replaced a pod"
+
+        apply("user", replicas=0, pods={"securityContext": {"runAsUser": 1000}})
+        assert apply("user", replicas=0, pods={"securityContext": {}})["pods"] == {"securityContext": {}}
+
+
+def _has_settled(cluster: KubeCluster) -> bool:
+    body = cluster.body()
+    return (
+        body["status"]["observedGeneration"] == body["metadata"]["generation"]
+        and is_true(body, "Ready")
+        and not is_true(body, "Reconciling")
+    )

@@ -24,6 +24,7 @@ run_operator() {
     conda_packages kubernetes-helm=4.2.0
     export HELM4=$conda_bin/helm
   fi
+  if [ $# = 0 ] || [[ " $* " == *" flux "* ]]; then go_programs flux; fi
   anything_runs || for_test operator
   make_images
   writer=$root/build/e2e-writer

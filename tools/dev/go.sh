@@ -71,6 +71,11 @@ module() {
       module_packages=(github.com/versity/versitygw/cmd/versitygw)
       module_flags+=(-ldflags "-s -w")
       ;;
+    flux)
+      module_names=(source-controller kustomize-controller helm-controller)
+      module_packages=("${module_names[@]/#/github.com/fluxcd/}")
+      module_flags+=(-ldflags "-s -w")
+      ;;
     *) fail "no Go module '$1'" ;;
   esac
 }
