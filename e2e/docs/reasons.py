@@ -55,6 +55,7 @@ NO_REASONS = {
     "Bound",
     "OnFailure",
     "ContainersReady",
+    "AccessDenied",
     "Pod",
 }
 

@@ -46,10 +46,14 @@ def secret(here: Namespace, name: str, entries: dict[str, str]) -> None:
     here.create({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": entries})
 
 
+def host_address() -> str:
+    """Returns the address of this machine at which pods reach the API server."""
+    return str(urllib.parse.urlparse(kubectl("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).hostname)
+
+
 @contextlib.contextmanager
 def bucket() -> Iterator[Bucket]:
-    # Pods reach the API server at an address of this machine.
-    host = urllib.parse.urlparse(kubectl("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).hostname
+    host = host_address()
     with socket.create_server((host, 0)) as probe:
         port = probe.getsockname()[1]
     with tempfile.TemporaryDirectory() as root:

@@ -69,6 +69,7 @@ SCENARIOS = (
     "standby",
     "continuous",
     "pair",
+    "frometcd",
     "sites",
     "secrets",
     "agentnode",

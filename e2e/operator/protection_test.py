@@ -6,8 +6,9 @@ import time
 import nodes
 from bucket import bucket, secret
 from fairlead_cluster import KubeCluster, uids
-from harness import unb64, wait_for
-from kube import Namespace, is_true, kubectl, name_of
+from harness import b64, call, unb64, wait_for
+from kube import is_true, kubectl, name_of
+from page import Page
 from scenario import namespace, note, operator_pod, plugin
 from sites import source_of, wait_for_pair
 from tasks import BACKUP, RESTORE, SCHEDULE, create_task, run_task
@@ -62,25 +63,30 @@ def test_secrets_take_effect_while_pods_run():
         cluster.healthy(1)
 
 
-def test_agentnode_is_lost_or_drained():
+def test_agentnode_is_lost_or_drained(work):
     with bucket() as s3, namespace("agentnode") as here:
         resources = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "512Mi"}}
-        cluster = KubeCluster(here, 3, "demo", resources=resources, backup={"store": s3.store(here), "continuous": {}})
-        cluster.put("first")
+        cluster = KubeCluster(here, 3, "demo", resources=resources, backup={"store": {"s3": s3.store(here)["s3"]}, "continuous": {}})
+        cluster.put("/orders/1")
         cluster.reports("Archiving", "InSync")
+        time.sleep(2)
+        page = Page("backup.md", work, {"10m ago": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())})
+        time.sleep(1)
+        call(cluster.endpoint(), "kv/deleterange", {"key": b64("/orders/1")})
+        page.run(here, "prefix")  # The store has no encryption key.
+        assert cluster.has("/orders/1")
         (archiver,) = agents(cluster)
         assert archiver["spec"]["containers"][0]["resources"] == {
             "requests": {"cpu": "50m", "memory": "128Mi"},
             "limits": {"memory": "512Mi"},
         }
 
-        # The operator and DNS must survive the loss, or their own failover would be measured.
-        spared = {nodes.node_of(operator_pod()), *(nodes.node_of(pod) for pod in Namespace("kube-system").all("pods"))}
-        assert set(nodes.all_nodes()) - spared
-        kubectl("cordon", *spared)
+        # The operator must survive the loss, or its own failover would be measured.
+        spared = nodes.node_of(operator_pod())
+        kubectl("cordon", spared)
         here("delete", "pod", name_of(archiver))
         (archiver,) = wait_for("another archiver", lambda: agents(cluster), 120)
-        kubectl("uncordon", *spared)
+        kubectl("uncordon", spared)
         away, begin = nodes.node_of(archiver), time.monotonic()
         nodes.power(away, "off")
         cluster.wait_until("an archiver on another node", lambda: any(nodes.node_of(pod) != away for pod in agents(cluster)), 280)

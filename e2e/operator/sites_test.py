@@ -5,14 +5,14 @@ import secrets
 import subprocess
 import time
 
-from bucket import bucket
+from bucket import bucket, host_address
 from fairlead_cluster import KubeCluster
 from gitops_test import argo_health
-from harness import ROOT, b64, call, wait_for
+from harness import ROOT, Member, b64, call, programs, wait_for
 from kube import condition, kubectl, name_of
 from scenario import namespace, note, plugin
 from sites import Sites, accepts_writes, active_alerts, cluster_manifest, repeating, role, source_of, wait_for_pair
-from tasks import BACKUP, RESTORE, run_operation, run_task
+from tasks import BACKUP, RESTORE, create_task, run_operation, run_task, wait_for_task
 
 
 def change(cluster, verb, *flags):
@@ -170,3 +170,19 @@ def test_pair_waits_for_its_source_and_reports_two_primaries():
         wait_for_pair(west, east)
         first("delete", "flc", "demo")
         release_volumes(east)
+
+
+def test_frometcd_switchover_is_confirmed_by_a_second_operation(work):
+    with Member(work, program=programs.etcd(), host=host_address()).start() as etcd, namespace("frometcd") as here:
+        etcd.put("first", "value")
+        cluster = KubeCluster(here, 1, replication={"initialRole": "Primary", "source": {"endpoints": [etcd.url]}})
+        cluster.reports("Replicating", "InSync")
+        timeline = cluster.body()["status"]["replication"]["timeline"]
+        waiting = create_task(cluster, "FairleadOperation", switchover={"timeline": timeline})
+        wait_for("etcd to be fenced", lambda: etcd.call("maintenance/alarm", {"action": "GET"}).get("alarms"), 300)
+        time.sleep(10)
+        assert role(cluster) == "Standby"
+        change(cluster, "switchover", "--source-isolated")
+        wait_for_task(cluster, "FairleadOperation", waiting, "Promoted")
+        assert cluster.has("first") and "remove spec.replication" in cluster.reports("PairHealthy", "NoStandby")
+        assert etcd.call("maintenance/alarm", {"action": "GET"}).get("alarms"), "the first operation has lifted the fence"

@@ -391,7 +391,7 @@ TEST_P(Contract, OurDefinitions) {
   sample["metadata"]["namespace"] = ns_;
   const Json made = must(api().create(clusters, sample));
   EXPECT_EQ(string_at(made, {"spec", "bootstrap", "mode"}), "Static");
-  EXPECT_EQ(string_at(made, {"spec", "storage", "reclaim"}), "Delete");
+  EXPECT_EQ(string_at(made, {"spec", "storage", "reclaim"}), "Retain");
   const ObjectKey demo = key_of(made);
   EXPECT_CODE(Code::kInvalidArgument, api().merge_patch(clusters, demo, {{"spec", {{"replicas", 8}}}}).status());
   const Json intent = {{"token", "t"}, {"members", {{{"name", "a"}}}}, {"target", {{"storageSize", "1Gi"}}}};

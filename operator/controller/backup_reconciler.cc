@@ -104,6 +104,9 @@ class BackupRound {
     o_.reachable = !snapshot_endpoints(cluster_).empty();
     o_.available = o_.reachable && !cluster_.meta.terminating &&
                    read_condition(*cluster, "QuorumHealthy").progress == plan::Progress::kDone;
+    const plan::Journal& journal = cluster_.status.journal;
+    o_.awaits_data = journal.gate != plan::Gate::kOpen || read_condition(*cluster, "Replicating").reason == "Seeding";
+    if (journal.seeded) o_.seeded_line = journal.ancestry;
     o_.in_drill = read_condition(*cluster, "Replicating").reason == "Drill";
     if (const plan::TaskState earlier = read_condition(*cluster, "EarlierData"); earlier.reason == "StoreUnreadable")
       o_.store_error = earlier.message;

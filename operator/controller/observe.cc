@@ -17,6 +17,7 @@
 #include "operator/controller/source.h"
 #include "operator/controller/volumes.h"
 #include "operator/plan/discovery_url.h"
+#include "operator/plan/pair.h"
 #include "operator/plan/plan.h"
 #include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"
@@ -381,6 +382,8 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   choose_targets(pods, view);
   choose_running_members(view);
   ask_members(members, view);
+  // A switchover between the two answers looks like a conflict, which a third answer rules out.
+  if (plan::has_two_primaries(o) || plan::has_diverged(o)) ask_source(members, view);
   return observe_auth(api, members, key, view);
 }
 

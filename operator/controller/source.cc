@@ -49,6 +49,10 @@ Status observe_source_secrets(kube::Api& api, View* view) {
     if (name.empty()) continue;
     ASSIGN_OR_RETURN(const auto secret, get_optional(api, kube::gvr::kSecrets, {view->parsed.meta.name_space, name}));
     if (!secret) source.missing_secret = name;
+    if (secret && name == spec.password_secret) {
+      view->source.user = spec.username;
+      view->source.password = text_at(*secret, "password");
+    }
     if (name != spec.tls_secret) continue;
     if (!secret) {
       source.error = "Secret " + name + " does not exist";
@@ -71,6 +75,9 @@ void ask_source(member::Client& members, View* view) {
   if (const plan::SourceCertificate& c = answer.certificate;
       !answer.answered && c.ends_ms != 0 && view->observed.now_ms >= c.ends_ms)
     answer.error = c.description + " expired at " + c.ends;
+  else if (answer.error.find("Ssl handshake failed") != std::string::npos ||
+           answer.error.find("SSL") != std::string::npos)
+    answer.error += "; if the source was created again, copy its client certificate again";
   source = std::move(answer);
 }
 

@@ -43,7 +43,8 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
 bool is_passed_on(const std::string& name) {
   static const std::set<std::string> kNames = {"TMPDIR",   "SSL_CERT_FILE", "HTTP_PROXY",  "HTTPS_PROXY",
                                                "NO_PROXY", "http_proxy",    "https_proxy", "no_proxy"};
-  return name.starts_with("ETCD") || name.starts_with("AWS_") || kNames.contains(name);
+  return name.starts_with("ETCD") || name.starts_with("AWS_") || name.starts_with("FAIRLEADCTL_") ||
+         kNames.contains(name);
 }
 
 // ---- variables and arguments ----

@@ -253,7 +253,7 @@ class GrpcClient : public Client {
     return password.empty() ? disable_auth(open_channel(voter)) : enable_auth(open_channel(voter), password);
   }
 
-  plan::SourceState ask_source(const Source& source) override { return read_source(source); }
+  plan::SourceState ask_source(const Source& source) override { return sources_.read(source); }
   Status demote(const Target& voter, const Demotion& demotion) override { return demote_cluster(voter, demotion); }
 
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override {
@@ -265,6 +265,7 @@ class GrpcClient : public Client {
 
  private:
   SilenceLog silences_;
+  SourceReader sources_;
 };
 
 }  // namespace

@@ -123,6 +123,7 @@ struct AuthState {
 struct Source {
   std::vector<std::string> endpoints;
   std::shared_ptr<const Credentials> credentials;  // null without a tlsSecret
+  std::string user = {}, password = {};            // The password is empty without a passwordSecret.
 };
 
 struct Demotion {

@@ -19,8 +19,9 @@ Deadline after_ms(int ms) { return std::chrono::system_clock::now() + std::chron
 
 template <typename Response, typename Request>
 Result<Response> call(const std::shared_ptr<grpc::Channel>& channel, const std::string& method, const Request& request,
-                      Deadline deadline) {
+                      Deadline deadline, const std::string& token = "") {
   grpc::ClientContext context;
+  if (!token.empty()) context.AddMetadata("token", token);
   context.set_deadline(deadline);
   grpc::CompletionQueue queue;
   Response response;
@@ -47,35 +48,40 @@ plan::SourceState no_answer(const std::string& endpoint, const Status& status) {
                          : std::string(status.message().substr(0, kErrorBytesMax)))};
 }
 
-// An etcd that hides its status from anonymous callers has users, so it is not empty.
-plan::SourceState read_etcd(const std::string& endpoint, const std::shared_ptr<grpc::Channel>& channel,
-                            Deadline deadline) {
-  const auto status = call<etcdserverpb::StatusResponse>(channel, "/etcdserverpb.Maintenance/Status",
-                                                         etcdserverpb::StatusRequest(), deadline);
-  if (status.code() == Code::kUnavailable || status.code() == Code::kDeadlineExceeded ||
-      status.code() == Code::kUnimplemented)
-    return no_answer(endpoint, status.status());
-  plan::SourceState source{.answered = true, .is_etcd = true};
-  source.state.role = plan::Role::kPrimary;
-  source.state.revision = status.is_ok() ? status->header().revision() : INT64_MAX;
+bool needs_login(const Status& status) {
+  return status.code() == Code::kInvalidArgument || status.code() == Code::kUnauthenticated ||
+         status.code() == Code::kPermissionDenied;
+}
+
+Result<plan::SourceState> read_etcd(const std::shared_ptr<grpc::Channel>& channel, const std::string& token,
+                                    Deadline deadline) {
+  ASSIGN_OR_RETURN(const auto status,
+                   call<etcdserverpb::StatusResponse>(channel, "/etcdserverpb.Maintenance/Status",
+                                                      etcdserverpb::StatusRequest(), deadline, token));
   const auto is_fence = [](const std::string& error) { return error.find("alarm:CORRUPT") != std::string::npos; };
-  if (status.is_ok() && std::ranges::any_of(status->errors(), is_fence)) source.state.role = plan::Role::kDemoted;
+  plan::SourceState source{.answered = true, .is_etcd = true};
+  source.state.role = std::ranges::any_of(status.errors(), is_fence) ? plan::Role::kDemoted : plan::Role::kPrimary;
+  source.state.revision = status.header().revision();
   return source;
 }
 
-plan::SourceState read_endpoint(const std::string& endpoint, const Credentials* given, Deadline deadline) {
+Result<plan::SourceState> read_state(const std::shared_ptr<grpc::Channel>& channel, const std::string& token,
+                                     Deadline deadline) {
+  const auto status = call<fairleadpb::ReplicationStatus>(channel, "/fairleadpb.Replication/Status",
+                                                          fairleadpb::ReplicationStatusRequest(), deadline, token);
+  if (status.code() == Code::kUnimplemented) return read_etcd(channel, token, deadline);
+  RETURN_IF_ERROR(status.status());
+  return plan::SourceState{.answered = true, .state = replication_state(*status)};
+}
+
+std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, const Credentials* given) {
   static const Credentials kSystemRoots;
   const size_t scheme = endpoint.find("://");
   std::string address = scheme == std::string::npos ? endpoint : endpoint.substr(scheme + 3);
   while (address.ends_with('/')) address.pop_back();
   const Credentials* credentials = endpoint.starts_with("http://") ? nullptr : given;
   if (credentials == nullptr && endpoint.starts_with("https://")) credentials = &kSystemRoots;
-  const auto channel = open_channel("dns:///" + address, credentials);
-  const auto status = call<fairleadpb::ReplicationStatus>(channel, "/fairleadpb.Replication/Status",
-                                                          fairleadpb::ReplicationStatusRequest(), deadline);
-  if (status.code() == Code::kUnimplemented) return read_etcd(endpoint, channel, deadline);
-  if (!status.is_ok()) return no_answer(endpoint, status.status());
-  return {.answered = true, .state = replication_state(*status)};
+  return open_channel("dns:///" + address, credentials);
 }
 
 }  // namespace
@@ -110,12 +116,34 @@ plan::ReplicationState replication_state(const fairleadpb::ReplicationStatus& st
   return state;
 }
 
-plan::SourceState read_source(const Source& source) {
-  const Deadline deadline = after_ms(kCallTimeoutMs);
+plan::SourceState SourceReader::read_endpoint(const Source& source, const std::string& endpoint) {
+  const std::string key = endpoint + '\0' + source.user + '\0' + source.password;
+  std::string token;
+  if (const std::lock_guard lock(mutex_); tokens_.contains(key)) token = tokens_.at(key);
+  const auto channel = connect_to(endpoint, source.credentials.get());
+  Result<plan::SourceState> state = read_state(channel, token, after_ms(kCallTimeoutMs));
+  if (needs_login(state.status()) && !source.password.empty()) {
+    etcdserverpb::AuthenticateRequest request;
+    request.set_name(source.user);
+    request.set_password(source.password);
+    const auto login = call<etcdserverpb::AuthenticateResponse>(channel, "/etcdserverpb.Auth/Authenticate", request,
+                                                                after_ms(kCallTimeoutMs));
+    token = login.is_ok() ? login->token() : "";
+    {
+      const std::lock_guard lock(mutex_);
+      if (tokens_.size() >= kTokensMax) tokens_.clear();
+      tokens_[key] = token;
+    }
+    state = login.is_ok() ? read_state(channel, token, after_ms(kCallTimeoutMs)) : login.status();
+  }
+  return state.is_ok() ? *std::move(state) : no_answer(endpoint, state.status());
+}
+
+plan::SourceState SourceReader::read(const Source& source) {
   std::vector<std::future<plan::SourceState>> answers;
   answers.reserve(source.endpoints.size());
   for (const std::string& endpoint : source.endpoints)
-    answers.push_back(std::async(std::launch::async, read_endpoint, endpoint, source.credentials.get(), deadline));
+    answers.push_back(std::async(std::launch::async, [&] { return read_endpoint(source, endpoint); }));
   plan::SourceState result;
   for (std::future<plan::SourceState>& pending : answers) {
     plan::SourceState answer = pending.get();

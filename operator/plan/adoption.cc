@@ -85,8 +85,8 @@ Journal adopted_journal(const Round& r, const std::string& original_uid, std::ve
   journal.store_check.pending = true;
   add_restore_ids(journal, r.o.earlier.restore_ids);
   for (const Volume& v : r.o.volumes)
-    if (v.cluster_uid == original_uid && !PLANTED(kOperatorForgetsRestoreIds))
-      add_restore_ids(journal, v.labels.restore_ids);
+    if (v.cluster_uid == original_uid) add_restore_ids(journal, v.labels.restore_ids);
+  if (PLANTED(kOperatorForgetsRestoreIds)) journal.restore_ids.clear();
   // Pods that still run keep serving, unless they were waiting for the source.
   const auto serves_clients = [](const Pod& pod) { return !pod.gated; };
   if (r.cluster.source == SourceKind::kCluster && std::ranges::none_of(r.o.pods, serves_clients))

@@ -95,8 +95,10 @@ struct BackupsObserved {  // input of plan_backups()
   bool available = false;   // The cluster also has a quorum, so the snapshot is not stale.
   bool scaled_to_zero = false;
   bool restoring = false;
-  bool in_drill = false;    // The cluster is the copy of a drill.
-  std::string store_error;  // why the cluster's store could not be read when the cluster was created
+  bool awaits_data = false;  // The cluster has no complete copy of its source yet, or waits for its role.
+  std::string seeded_line;   // Journal::ancestry, if the cluster's data comes from its source
+  bool in_drill = false;     // The cluster is the copy of a drill.
+  std::string store_error;   // why the cluster's store could not be read when the cluster was created
   std::vector<Schedule> schedules;
   std::vector<Backup> backups;  // oldest first
   std::vector<Job> jobs;

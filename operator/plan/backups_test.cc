@@ -183,6 +183,38 @@ TEST_F(Schedules, DoNotBackUpTheCopyOfADrill) {
   EXPECT_EQ(planned(), "Drill");
 }
 
+TEST_F(Schedules, WaitForTheFirstCopyOfAStandby) {
+  s.immediate = o.awaits_data = true;
+  EXPECT_EQ(planned(), "Seeding");
+  o.awaits_data = false;
+  EXPECT_EQ(planned(), "s-1 Scheduled");
+}
+
+TEST_F(Schedules, BackUpAtOnceAfterAReseedOrAChangeOfTheStore) {
+  Backup& last = add(Progress::kDone);
+  last.status.snapshot = Snapshot{.location = "a/1", .time_ms = kHourMs, .revision = 9, .timeline = 0xa};
+  for (const char* line : {"a", "a:9,b"}) {
+    o.seeded_line = line;
+    EXPECT_EQ(planned(), "Scheduled");
+  }
+  for (const char* line : {"b", "a:8,b"}) {
+    o.seeded_line = line;
+    EXPECT_EQ(planned(), "s-3601 Scheduled");
+  }
+  o.seeded_line.clear();
+  last.status.store = "earlier";
+  EXPECT_EQ(planned(), "s-3601 Scheduled");
+}
+
+TEST_F(Schedules, ReportAStoreThatHasRejectedAManualBackup) {
+  add(Progress::kDone);
+  Backup& manual = add(Progress::kFailed, "");
+  manual.schedule.clear();
+  manual.status.store = o.store;
+  manual.status.state.reason = "AccessDenied";
+  EXPECT_EQ(planned(), "StoreUnusable");
+}
+
 TEST_F(Schedules, ForgetObjectsBeyondTheLimit) {
   for (int i = 0; i <= kBackupObjectsMax; ++i) add(Progress::kDone);
   EXPECT_EQ(planned(), "forget:1 Scheduled");

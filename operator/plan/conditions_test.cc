@@ -287,5 +287,34 @@ TEST_F(Pairs, ARecoveredClusterServesOnlyIfItsSourceHasNoMore) {
   EXPECT_EQ(action(), "SourceChecked");
 }
 
+TEST_F(Pairs, WritesThatOnlyTheStoreHasAreReported) {
+  o_.cluster.journal.seeded = o_.replication.records_ancestry = true;
+  o_.replication.ancestry.push_back({2, Origin::kForcedPromotion, 3});
+  const auto with_backup = [&](uint64_t timeline, int64_t revision) {
+    Snapshot& found = o_.cluster.journal.store_check.found;
+    found.cluster_uid = "earlier";
+    found.timeline = timeline;
+    found.revision = revision;
+    return condition("EarlierData");
+  };
+  EXPECT_EQ(with_backup(1, 3), "False/NoEarlierData");
+  EXPECT_EQ(with_backup(1, 4), "True/SourceLacksData");
+  EXPECT_EQ(with_backup(2, 9), "False/NoEarlierData");
+  EXPECT_EQ(with_backup(7, 2), "True/SourceLacksData");
+}
+
+TEST_F(Pairs, AClusterThatDoesNotFollowIsNotAHealthyStandby) {
+  o_.replication.role = Role::kDemoted;
+  EXPECT_EQ(condition("PairHealthy"), "False/NoStandby");
+}
+
+TEST_F(Conditions, AClusterIsNotReadyUntilItAsksForPasswords) {
+  o_.replication.role = Role::kPrimary;
+  o_.auth.wanted = o_.auth.answered = true;
+  EXPECT_EQ(condition("Ready"), "False/AuthPlanned");
+  o_.auth.enabled = true;
+  EXPECT_EQ(condition("Ready"), "True/AllMembersHealthy");
+}
+
 }  // namespace
 }  // namespace fairlead::plan

@@ -18,6 +18,13 @@ std::vector<const Volume*> earlier_volumes(const Observed& o) {
   return found;
 }
 
+bool lacks_writes_of(const ReplicationState& state, const Snapshot& stored) {
+  if (stored.timeline == 0 || !state.records_ancestry || state.timelines.empty() || state.seeding) return false;
+  const auto branch = std::ranges::find(state.ancestry, stored.timeline, &Branch::id);
+  if (branch == state.ancestry.end()) return true;
+  return stored.revision > (branch + 1 == state.ancestry.end() ? state.revision : branch[1].branch_revision);
+}
+
 }  // namespace
 
 bool resume_on_volumes(Round& r) {
@@ -98,12 +105,11 @@ Condition earlier_data_condition(const Observed& o) {
     return {type, Truth::kTrue, "StartedEmpty",
             "the cluster started empty, but an earlier cluster with this name has data in " + found +
                 ": restore it with a FairleadRestore that has allowOtherCluster: true, or " + or_ignore};
-  const ReplicationState& state = o.replication;
-  if (journal.seeded && stored.timeline != 0 && state.records_ancestry && !state.timelines.empty() &&
-      std::ranges::count(state.ancestry, stored.timeline, &Branch::id) == 0)
+  if (journal.seeded && lacks_writes_of(o.replication, stored))
     return {type, Truth::kTrue, "SourceLacksData",
-            "the cluster has copied its source, but an earlier cluster with this name has another history in " +
-                in_store + ", which may be newer: restore it on the primary, or " + or_ignore};
+            "the cluster has copied its source, but an earlier cluster with this name has writes that the source lacks "
+            "in " +
+                in_store + ": restore them on the primary, or " + or_ignore};
   if (!store_is_unchecked(o.cluster)) return none;
   const std::string error = store_error(o);
   if (error.empty()) return {type, Truth::kUnknown, "CheckingStore", "looking for backups of an earlier cluster"};

@@ -22,7 +22,7 @@ bool finalize_volume(Round& r, const Volume& v, const std::string& member, const
             {rule::kOrderlyDeparture, rule::kTerminatingIsNotGone}, false);
   } else if (!unprotect(r, v)) {
     r.act(DeleteVolume{ref(v)}, "VolumeDeleted",
-          is_scratch(r.journal, member) ? "the volume was created for an abandoned restore or relocation of a member"
+          is_scratch(r.journal, member) ? "the volume belongs to a drill, or to an abandoned restore or relocation"
                                         : std::string(why) + ", and spec.storage.reclaim is Delete",
           {rule::kOrderlyDeparture, rule::kCheckOwnership});
   }
@@ -176,7 +176,7 @@ void forget_scratch_volumes(Round& r) {
   if (std::none_of(r.journal.former.begin(), r.journal.former.end(), done)) return;
   Journal next = r.journal;
   std::erase_if(next.former, done);
-  r.write(std::move(next), "RestoreEnded", "cleaned up after an abandoned restore or relocation of a member",
+  r.write(std::move(next), "RestoreEnded", "cleaned up after a drill, or after an abandoned restore or relocation",
           {rule::kOrderlyDeparture});
 }
 

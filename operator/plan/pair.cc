@@ -24,11 +24,19 @@ std::string how_to_confirm(const Cluster& cluster) {
          " fairlead.io/confirm-primary=" + confirmation_code(cluster);
 }
 
+// Helps to choose between two clusters that have both lost their volumes.
+std::string describe_own_backup(const Cluster& cluster) {
+  const Snapshot& found = cluster.journal.store_check.found;
+  if (found.cluster_uid.empty() || !cluster.journal.members.empty()) return "";
+  return "; this cluster's backup store has data up to revision " + std::to_string(found.revision);
+}
+
 Block source_serves(const Observed& o) {
-  return wait_for_source("SourceIsPrimary", "the source is a primary, so this cluster must not become one. " +
-                                                reseed_advice(o.cluster) +
-                                                ". If this cluster has the data to keep, stop the source, and " +
-                                                how_to_confirm(o.cluster));
+  return wait_for_source(
+      "SourceIsPrimary",
+      "the source is a primary, so this cluster must not become one. " + reseed_advice(o.cluster) +
+          ". If this cluster has the data to keep, stop or delete the source, also in its manifest, and " +
+          how_to_confirm(o.cluster));
 }
 
 void block(Round& r, const Block& b) {
@@ -169,16 +177,23 @@ std::string reseed_advice(const Cluster& cluster) {
 }
 
 Block source_unreachable(const Observed& o) {
-  return wait_for_source("SourceUnreachable",
-                         "waiting for the source, which may be the primary, but cannot be reached (" + o.source.error +
-                             "). If you are sure that it accepts no writes, " + how_to_confirm(o.cluster));
+  return wait_for_source(
+      "SourceUnreachable",
+      "waiting for the source, which may be the primary, but cannot be reached (" + o.source.error + ")" +
+          describe_own_backup(o.cluster) +
+          ". If you are sure that the source accepts no writes, and that this cluster should be the primary" +
+          (o.cluster.journal.gate == Gate::kUntilStandby ? " although it is empty, " : ", ") +
+          how_to_confirm(o.cluster));
 }
 
 Block source_is_standby(const Observed& o) {
-  return wait_for_source("SourceIsStandby",
-                         "this cluster has lost data, and its source is a standby that has a copy. Promote the source "
-                         "with kubectl fairlead promote, and this cluster can follow it. To go on without that copy, " +
-                             how_to_confirm(o.cluster));
+  return wait_for_source(
+      "SourceIsStandby",
+      "this cluster has lost data, and its source is a standby with a copy up to revision " +
+          std::to_string(o.source.state.revision) + describe_own_backup(o.cluster) +
+          ". Promote the source "
+          "with kubectl fairlead promote, and this cluster can follow it. To go on without that copy, " +
+          how_to_confirm(o.cluster));
 }
 
 std::optional<Block> objection_to_restore(const Observed& o) {

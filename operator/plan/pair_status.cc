@@ -72,9 +72,13 @@ std::optional<Condition> pair_condition(const Observed& o) {
   if (own.is_drill())
     return pair_is(Truth::kFalse, "Drill", "this cluster is the copy of a drill, so its source has no standby");
   if (!follows_source(o)) return protection_of_primary(o);
-  if (o.source.state.role == Role::kPrimary && !o.source.state.is_drill() && !o.source.state.gated)
-    return pair_is(Truth::kTrue, "SourceServes", "the source is the primary");
-  return pair_is(Truth::kFalse, "NoPrimary", "neither this cluster nor its source serves as the primary");
+  if (!source_accepts_writes(o))
+    return pair_is(Truth::kFalse, "NoPrimary", "neither this cluster nor its source serves as the primary");
+  if (has_diverged(o) || own.role == Role::kDemoted)
+    return pair_is(Truth::kFalse, "NoStandby", "the source is the primary, but this cluster does not follow it");
+  if (own.role == Role::kPrimary || own.seeding)
+    return pair_is(Truth::kFalse, "StandbySeeding", "this cluster does not have a complete copy of its source yet");
+  return pair_is(Truth::kTrue, "SourceServes", "the source is the primary");
 }
 
 }  // namespace fairlead::plan

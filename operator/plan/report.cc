@@ -505,6 +505,9 @@ class Reporter {
       return say(type, Truth::kFalse, "ClientServiceMissing", "the client Service does not exist yet");
     if (c_.spec.clients != Transport::kPlain && o_.certificates.clients.uid.empty())
       return say(type, Truth::kFalse, "ClientSecretMissing", "the Secret for clients does not exist yet");
+    const Auth& auth = o_.auth;
+    if (auth.wanted && !follows_source(o_) && (auth.answered ? !auth.enabled : c_.journal.credential.empty()))
+      return say(type, Truth::kFalse, "AuthPlanned", "authentication is not enabled yet");
     const std::string healthy =
         std::to_string(r_.ready_replicas) + " of " + format_count(r_.voters, "member") + " healthy";
     // The first thing people look at says so when the cluster is not what they asked for.

@@ -193,6 +193,10 @@ class Restorer {
                          ", is from a cluster that was never written to: set source.path in a FairleadRestore to "
                          "select another one; fairleadctl snapshot list shows all backups");
     }
+    if (q_.newest && snapshot_->revision <= 1 && !job.has_v2 && (r_.journal.seeded || highest_revision(r_) > 1) && own)
+      return refused("EmptySnapshot",
+                     "the newest backup, " + snapshot_->location +
+                         ", is from before the cluster had any data: to restore it anyway, name it in source");
     if (!own && !q_.allow_other_cluster && !r_.journal.members.empty()) {
       return refused("OtherCluster",
                      "the snapshot is not from this FairleadCluster: set allowOtherCluster to restore it");

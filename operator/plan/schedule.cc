@@ -3,6 +3,7 @@
 #include <array>
 
 #include "base/planted.h"
+#include "base/text.h"
 #include "operator/plan/backups.h"
 #include "operator/plan/round.h"
 
@@ -17,6 +18,14 @@ std::string directory_of(const Backup& b) {
   return b.status.snapshot
              ? b.store_address + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
              : "";
+}
+
+bool is_on_line(const Snapshot& snapshot, const std::string& line) {
+  return std::ranges::any_of(split(line, ','), [&](const std::string& entry) {
+    const std::vector<std::string> parts = split(entry, ':');
+    return parts.front() == hex(snapshot.timeline) &&
+           (parts.size() == 1 || snapshot.revision <= parse_integer<int64_t>(parts.back()).value_or(0));
+  });
 }
 
 class Scheduler {
@@ -71,13 +80,14 @@ class Scheduler {
     if (o_.scaled_to_zero)
       return {Progress::kDone, "ScaledToZero", "no backups are taken while the cluster has no pods"};
     if (o_.in_drill) return {Progress::kDone, "Drill", "no backups are taken while the cluster is the copy of a drill"};
+    if (o_.awaits_data) return {Progress::kWaiting, "Seeding", "no backups are taken until the cluster has its data"};
     if (!o_.available) return cluster_unavailable_state(o_, Progress::kFailed);
     if (!s_.has_store && o_.store.empty()) return missing_store_state();
     if (!s_.missing.empty())
       return {Progress::kFailed, "StoreUnusable", "backups cannot be saved, because " + s_.missing + " does not exist"};
     const TaskState on_time = state_between_runs();
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
-    const TimeMs retry = retry_time(o_, s_);
+    const TimeMs retry = last_backup_is_outdated() ? status_.last_due_ms + 1000 : retry_time(o_, s_);
     const TimeMs due = std::max({s_.due_ms, at_once ? s_.created_ms : 0, retry <= o_.now_ms ? retry : 0});
     if (due <= status_.last_due_ms) return on_time;
     if (!at_once && due != retry && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
@@ -92,9 +102,31 @@ class Scheduler {
     return on_time;
   }
 
+  // After a reseed or a change of the store, the next backup must not wait for its scheduled time.
+  bool last_backup_is_outdated() const {
+    if (own_.empty() || !is_good(*own_.back())) return false;
+    const BackupStatus& last = own_.back()->status;
+    const Snapshot snapshot = last.snapshot.value_or(Snapshot());
+    return (!s_.has_store && !last.store.empty() && last.store != o_.store) ||
+           (!o_.seeded_line.empty() && snapshot.timeline != 0 && !is_on_line(snapshot, o_.seeded_line));
+  }
+
+  // Returns the newest finished backup to the cluster's store if the store has rejected it, whoever requested it.
+  const Backup* rejected_backup() const {
+    for (auto b = o_.backups.rbegin(); b != o_.backups.rend() && !s_.has_store; ++b) {
+      if (is(*b, Progress::kWaiting) || b->status.store != o_.store) continue;
+      const std::string& reason = b->status.state.reason;
+      return is(*b, Progress::kFailed) && (reason == "AccessDenied" || reason == "NotFound") ? &*b : nullptr;
+    }
+    return nullptr;
+  }
+
   TaskState state_between_runs() const {
     if (retry_time(o_, s_) != 0 || (status_.last_backup.progress == Progress::kFailed && status_.last_success_ms == 0))
       return {Progress::kFailed, "BackupFailed", "the last backup has failed: " + status_.last_backup.message};
+    if (const Backup* b = rejected_backup())
+      return {Progress::kFailed, "StoreUnusable",
+              "FairleadBackup " + b->name + " has failed: " + b->status.state.message};
     if (status_.last_success_ms == 0 && !s_.has_store && !o_.store_error.empty())
       return {Progress::kFailed, "StoreUnusable", o_.store_error};
     return {Progress::kDone, "Scheduled",

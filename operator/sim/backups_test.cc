@@ -5,6 +5,7 @@
 
 #include "operator/controller/metrics.h"
 #include "operator/controller/results.h"
+#include "operator/pki/pki.h"
 #include "operator/plan/plan.h"
 #include "operator/sim/backup_scenarios.h"
 
@@ -169,6 +170,52 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   settle();
   ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   EXPECT_EQ(served().origin, origin);
+}
+
+TEST_F(Backups, AnEmptyBackupDoesNotReplaceDataByDefault) {
+  back_up(w);
+  w.jobs.stored.at(location("b")).contents = {0, 1, "", ""};
+  EXPECT_EQ(restore(R"({"dryRun": true})"), "EmptySnapshot");
+  EXPECT_EQ(restore(R"({"dryRun": true, "source": {"backup": "b"}})"), "DryRunSucceeded");
+}
+
+TEST_F(Backups, NoneIsOverdueWhileTheClusterIsHibernated) {
+  configure_store(w);
+  create(w, kSchedules, "s", R"({"schedule": "@daily"})");
+  settle();
+  EXPECT_FALSE(w.process->reconciler.backups().schedule_metrics().at(0).suspended);
+  w.scale(0);
+  settle();
+  EXPECT_TRUE(w.process->reconciler.backups().schedule_metrics().at(0).suspended);
+}
+
+TEST_F(Backups, AScheduleReportsADeletedSecret) {
+  configure_store(w);
+  create(w, kSchedules, "s", R"({"schedule": "@daily"})");
+  w.user(kube::Verb::kDelete, kube::gvr::kSecrets, {}, {"ns", "s3"});
+  settle();
+  EXPECT_EQ(ops::read_condition(get(kSchedules, "s"), "Ready"),
+            (plan::TaskState{plan::Progress::kFailed, "StoreUnusable",
+                             "backups cannot be saved, because Secret s3 does not exist"}));
+}
+
+TEST_F(Backups, AStandbyNamesTheCopiedCertificateThatExpires) {
+  constexpr int64_t kLifetimeMs = int64_t{90} * 86'400'000;
+  const x509::KeyPair pair = pki::make_ca({"east", {}, kLifetimeMs}, w.server.time_ms()).value();
+  w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
+         {{"apiVersion", "v1"},
+          {"kind", "Secret"},
+          {"metadata", {{"name", "source"}, {"namespace", "ns"}}},
+          {"data", {{"tls.crt", base64(pair.certificate)}}}},
+         {"ns", "source"});
+  change(w, kClusters, "demo",
+         R"({"replication": {"source": {"clusterRef": {"name": "east"}, "tlsSecret": "source"}}})");
+  settle();
+  EXPECT_EQ(w.status_and_reason("PairHealthy"), "True/SourceServes");
+  w.server.advance_ms(kLifetimeMs / 5 * 4);
+  settle();
+  EXPECT_TRUE(kube::string_at(w.condition("PairHealthy"), {"message"})
+                  .starts_with("the client certificate in Secret source expires at 2026-04-01"));
 }
 
 TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {

@@ -5,10 +5,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "operator/plan/rules.h"
 #include "operator/plan/world_for_test.h"
 #include "operator/sim/crash_scenarios.h"
 
@@ -43,24 +45,32 @@ class FirstFailure : public testing::EmptyTestEventListener {
   const int pipe_;
 };
 
-void try_everything(FirstFailure& failure) {
-  failure.trying = "random worlds";
-  for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).run();
-  for (const Scenario& scenario : crash_scenarios()) {
+// The random worlds have no pairs, and the scenarios for the newest rules are the last ones.
+void try_everything(FirstFailure& failure, int rule) {
+  const bool is_recent = rule >= plan::rule::kAdoptPredecessor;
+  std::vector<Scenario> scenarios = crash_scenarios();
+  if (is_recent) std::ranges::reverse(scenarios);
+  const auto try_random_worlds = [&] {
+    failure.trying = "random worlds";
+    for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).run();
+  };
+  if (!is_recent) try_random_worlds();
+  for (const Scenario& scenario : scenarios) {
     failure.trying = scenario.name;
     const RunResult baseline = run(*prepare(scenario));
     const std::string errors = run_errors(baseline, scenario.end);
     if (!errors.empty()) failure.report(errors);
   }
+  if (is_recent) try_random_worlds();
   // Most broken rules show without a fault, which takes a hundredth of the time.
-  for (const Scenario& scenario : crash_scenarios()) {
+  for (const Scenario& scenario : scenarios) {
     failure.trying = scenario.name;
     try_faults(*prepare(scenario), run(*prepare(scenario)), scenario.sample);
   }
 }
 
 // Returns the test that detects the bug, if any. It forks because the bug switch is process-wide.
-std::string detecting_test([[maybe_unused]] PlantedBug bug) {
+std::string detecting_test(const PlantedRule& planted) {
   int ends[2];
   CHECK(::pipe(ends) == 0, "a pipe can be made");
   const pid_t child = ::fork();
@@ -68,13 +78,13 @@ std::string detecting_test([[maybe_unused]] PlantedBug bug) {
   if (child == 0) {
     ::close(ends[0]);
 #ifdef FAIRLEAD_PLANTED  // linters read this file without it
-    planted_bug = bug;
+    planted_bug = planted.bug;
 #endif
     testing::TestEventListeners& listeners = testing::UnitTest::GetInstance()->listeners();
     delete listeners.Release(listeners.default_result_printer());
     auto* failure = new FirstFailure(ends[1]);
     listeners.Append(failure);
-    try_everything(*failure);
+    try_everything(*failure, planted.rule);
     ::_exit(0);
   }
   ::close(ends[1]);
@@ -92,7 +102,7 @@ class PlantedRules : public testing::TestWithParam<PlantedRule> {};
 
 TEST_P(PlantedRules, AreNoticed) {
   const PlantedRule& planted = GetParam();
-  const std::string output = detecting_test(planted.bug);
+  const std::string output = detecting_test(planted);
   std::printf("rule %d, %s: %s\n", planted.rule, std::string(planted.name).c_str(),
               output.empty() ? "not caught" : ("caught by " + output).c_str());
   EXPECT_NE(output, "");

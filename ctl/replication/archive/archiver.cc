@@ -351,6 +351,13 @@ Status Archiver::scrub(const Generation& generation) {
   return {};
 }
 
+// A cluster that was a standby in between has not failed to archive that period: its primary was responsible for it.
+static bool was_primary_elsewhere(const state::Ancestry& line, uint64_t last_archived) {
+  const state::Origin origin = line.back().origin;
+  return (origin == state::Origin::kSwitchover || origin == state::Origin::kForcedPromotion) && line.size() > 2 &&
+         last_archived != line.back().id && last_archived != line.end()[-2].id;
+}
+
 void Archiver::publish(const Contents& contents) {
   const Inventory& inventory = contents.inventory;
   std::vector<uint64_t> others = inventory.current_timelines(session_.unix_ms());
@@ -370,8 +377,10 @@ void Archiver::publish(const Contents& contents) {
       report.first_ms = g.first_ms();
     if (!own) continue;
     report.last_ms = has_key ? g.last_ms() : 0;
-    if (!handover_to(contents, g).is_gap) continue;
+    const Handover handover = handover_to(contents, g);
+    if (!handover.is_gap) continue;
     ++report.gaps;
+    if (was_primary_elsewhere(inventory.ancestry(g.timeline), handover.before->timeline)) continue;
     report.last_gap_ms = std::max(report.last_gap_ms, g.first_ms());
   }
   session_.uploaded_ms = 0;

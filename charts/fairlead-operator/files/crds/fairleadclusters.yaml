@@ -102,6 +102,7 @@ spec:
               scheduling:
                 description: Scheduling constraints for member pods. The fields are those of a pod spec. A change replaces the pods one at a time.
                 type: object
+                nullable: true
                 properties:
                   nodeSelector:
                     description: Labels that a node must have to run a member.
@@ -136,6 +137,7 @@ spec:
               pods:
                 description: Settings of the members' pods. A change replaces the pods one at a time.
                 type: object
+                nullable: true
                 properties:
                   labels:
                     description: Additional labels.
@@ -175,6 +177,7 @@ spec:
                   securityContext:
                     description: User and group IDs of the members and Jobs. If this field is omitted, all IDs are 65532. If it is an empty object, the operator sets no IDs, so that a platform such as OpenShift can assign them. A change is rejected once the cluster is formed.
                     type: object
+                    x-kubernetes-map-type: atomic
                     properties:
                       runAsUser: {type: integer, format: int64, minimum: 1, maximum: 2147483647}
                       runAsGroup: {type: integer, format: int64, minimum: 0, maximum: 2147483647}
@@ -182,6 +185,7 @@ spec:
               jobs:
                 description: Settings of the pods that back up, restore and replicate the data. A change takes effect with the next Job.
                 type: object
+                nullable: true
                 properties:
                   labels:
                     description: Additional labels.
@@ -220,6 +224,7 @@ spec:
               clientService:
                 description: Settings of the client Service. A change takes effect immediately.
                 type: object
+                nullable: true
                 properties:
                   type:
                     description: Service type. LoadBalancer and NodePort expose the cluster outside of Kubernetes.
@@ -340,6 +345,7 @@ spec:
                   continuous:
                     description: Runs a pod, the archiver, that continuously uploads all changes to an archive in the backup store. The cluster can then be restored to any second within recoveryWindow. Set it to {} for the defaults. A change replaces the archiver pod.
                     type: object
+                    x-kubernetes-map-type: atomic
                     properties:
                       recoveryWindow:
                         description: How far into the past a restore can go, such as 7d. A file of the archive is deleted once no restore within this period needs it.
@@ -423,6 +429,7 @@ spec:
                       dropV2: {type: boolean, description: "Allows an etcd source that has keys in its v2 API. Those keys are not copied."}
               repair:
                 type: object
+                x-kubernetes-map-type: atomic
                 properties:
                   totalLoss:
                     description: What to do if all members lose their data. With Wait, the operator waits for you to restore a backup. With RestoreLatestVerified, the operator restores the newest data in spec.backup.store, which is the newest undamaged backup or the end of the continuous backup. All later writes are lost. A change takes effect immediately.
@@ -613,6 +620,7 @@ spec:
               resources:
                 description: Requests and limits of each member's container. A change replaces the pods one at a time.
                 type: object
+                nullable: true
                 properties:
                   requests:
                     description: Resource requests, such as cpu and memory.
@@ -667,7 +675,7 @@ spec:
                   lastRecoverableTime: {type: string, format: date-time, description: Latest time that can be restored.}
                   lagSeconds: {type: integer, format: int64, description: "Number of seconds by which the archive is behind. The writes of those last seconds may not be in the backup store yet."}
                   gaps: {type: integer, format: int64, description: "Number of periods between the first and the last recoverable time that cannot be restored."}
-                  lastGapTime: {type: string, format: date-time, description: End of the newest period that cannot be restored.}
+                  lastGapTime: {type: string, format: date-time, description: "End of the newest period that cannot be restored. A period in which the cluster was a standby does not count."}
               lastRestore:
                 description: The most recent restore. It discarded the writes that were made between snapshotTime and time.
                 type: object
