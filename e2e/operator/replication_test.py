@@ -95,6 +95,8 @@ def test_continuous_backup_repairs_a_mistake_and_a_total_loss(work):
         assert "recoverable windows" in condition(early, "Failed")["message"]
         assert is_true(run_task(cluster, BACKUP, "Saved", verify="Restore"), "RestoreVerified")
         assert "Promoted" in plugin(here, "promote", "standby", "--yes") and standby.has("/orders/1")
+        standby.reports("Replicating", "SourceNotDemoted")
+        here.patch("flc", "standby", {"spec": {"replication": None}})
 
         with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "continuous")) as traffic:
             time.sleep(15)

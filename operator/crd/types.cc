@@ -230,6 +230,8 @@ static void map_fields(Fields& f, plan::StoreCheck& c) {
   f.field("generation", c.generation);
   f.time("retryTime", c.retry_ms);
   f.field("found", c.found);
+  f.hex_id("lostClusterID", c.lost_cluster.value);
+  f.field("lost", c.lost);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {

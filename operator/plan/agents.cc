@@ -72,6 +72,10 @@ std::optional<Condition> replication_condition(const Observed& o) {
     if (needs_agent(o, Task::kFence) && (fence == nullptr || fence->pod.phase != PodPhase::kSucceeded))
       return problem("SourceNotDemoted",
                      "the former primary may still accept writes; " + agent_details(o, Task::kFence));
+    if (o.cluster.source == SourceKind::kArchive && state.forced)
+      return problem("SourceNotDemoted",
+                     "the former primary may still accept writes, because it cannot be demoted through its archive. "
+                     "Make sure that it is stopped and is not created again, and then remove spec.replication");
     if (!o.cluster.starts_as_standby || state.ancestry.size() > 1 || state.timelines.size() > 1 ||
         journal.source_checks != 0 || journal.gate != Gate::kOpen)
       return std::nullopt;

@@ -303,6 +303,14 @@ TEST_F(Pairs, WritesThatOnlyTheStoreHasAreReported) {
   EXPECT_EQ(with_backup(7, 2), "True/SourceLacksData");
 }
 
+TEST_F(Pairs, APromotedFollowerOfAnArchiveReportsThatItsSourceMayStillServe) {
+  o_.cluster.source = SourceKind::kArchive;
+  o_.replication.role = Role::kPrimary;
+  o_.replication.timelines = {1, 2};
+  o_.replication.forced = true;
+  EXPECT_EQ(condition("Replicating"), "False/SourceNotDemoted");
+}
+
 TEST_F(Pairs, AClusterThatDoesNotFollowIsNotAHealthyStandby) {
   o_.replication.role = Role::kDemoted;
   EXPECT_EQ(condition("PairHealthy"), "False/NoStandby");

@@ -18,11 +18,9 @@ std::vector<const Volume*> earlier_volumes(const Observed& o) {
   return found;
 }
 
-bool lacks_writes_of(const ReplicationState& state, const Snapshot& stored) {
-  if (stored.timeline == 0 || !state.records_ancestry || state.timelines.empty() || state.seeding) return false;
-  const auto branch = std::ranges::find(state.ancestry, stored.timeline, &Branch::id);
-  if (branch == state.ancestry.end()) return true;
-  return stored.revision > (branch + 1 == state.ancestry.end() ? state.revision : branch[1].branch_revision);
+std::string place_in_store(const Snapshot& backup) {
+  return "the backup store, under the UID " + backup.cluster_uid + " (revision " + std::to_string(backup.revision) +
+         ")";
 }
 
 }  // namespace
@@ -87,11 +85,16 @@ Condition earlier_data_condition(const Observed& o) {
   const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
                            journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
   const bool was_standby = o.cluster.starts_as_standby && journal.source_checks == 0;  // in an earlier release
-  if (!began_empty || o.cluster.ignores_earlier_data || was_standby) return none;
-  const Snapshot& stored = journal.store_check.found;
-  const std::string in_store =
-      "the backup store, under the UID " + stored.cluster_uid + " (revision " + std::to_string(stored.revision) + ")";
+  if (o.cluster.ignores_earlier_data) return none;
   const std::string or_ignore = "set the annotation fairlead.io/ignore-earlier-data=true";
+  const Snapshot& stored = journal.store_check.found;
+  for (const Snapshot* backup : {&journal.store_check.lost, &stored}) {
+    if (!journal.seeded || !lacks_writes_of(o.replication, *backup) || (backup == &stored && !began_empty)) continue;
+    return {type, Truth::kTrue, "SourceLacksData",
+            "the cluster has copied its source, but there are writes that the source lacks in " +
+                place_in_store(*backup) + ": restore them on the primary, or " + or_ignore};
+  }
+  if (!began_empty || was_standby) return none;
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {
     if (!name.empty()) found += (found.empty() ? "" : ", ") + (kind + name);
@@ -100,16 +103,11 @@ Condition earlier_data_condition(const Observed& o) {
     if (!v->terminating && found.empty()) add("PersistentVolumeClaim ", v->name);
   add("PersistentVolume ", o.earlier.persistent_volume);
   add("FairleadBackup ", o.earlier.backup);
-  if (!stored.cluster_uid.empty()) add("", in_store);
+  if (!stored.cluster_uid.empty()) add("", place_in_store(stored));
   if (!found.empty() && !journal.seeded)
     return {type, Truth::kTrue, "StartedEmpty",
             "the cluster started empty, but an earlier cluster with this name has data in " + found +
                 ": restore it with a FairleadRestore that has allowOtherCluster: true, or " + or_ignore};
-  if (journal.seeded && lacks_writes_of(o.replication, stored))
-    return {type, Truth::kTrue, "SourceLacksData",
-            "the cluster has copied its source, but an earlier cluster with this name has writes that the source lacks "
-            "in " +
-                in_store + ": restore them on the primary, or " + or_ignore};
   if (!store_is_unchecked(o.cluster)) return none;
   const std::string error = store_error(o);
   if (error.empty()) return {type, Truth::kUnknown, "CheckingStore", "looking for backups of an earlier cluster"};

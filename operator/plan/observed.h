@@ -153,6 +153,9 @@ struct StoreCheck {
   int64_t generation = 0;
   TimeMs retry_ms = 0;
   Snapshot found;  // the newest data of an earlier cluster; its cluster_uid is empty if there is none
+  // The search is repeated when a cluster of a pair has lost all data, to compare its own backups with the source's copy.
+  ClusterId lost_cluster;
+  Snapshot lost;  // the newest data of that cluster
 
   bool operator==(const StoreCheck&) const = default;
 };

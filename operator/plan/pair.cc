@@ -24,11 +24,19 @@ std::string how_to_confirm(const Cluster& cluster) {
          " fairlead.io/confirm-primary=" + confirmation_code(cluster);
 }
 
+// Returns the newest point in the store of a cluster that has no data. Its cluster_uid is empty if none is known.
+Snapshot own_backup(const Cluster& cluster) {
+  const Journal& journal = cluster.journal;
+  if (journal.members.empty()) return journal.store_check.found;
+  const bool is_lost = journal.cluster_id && journal.store_check.lost_cluster == journal.cluster_id;
+  return is_lost ? journal.store_check.lost : Snapshot();
+}
+
 // Helps to choose between two clusters that have both lost their volumes.
 std::string describe_own_backup(const Cluster& cluster) {
-  const Snapshot& found = cluster.journal.store_check.found;
-  if (found.cluster_uid.empty() || !cluster.journal.members.empty()) return "";
-  return "; this cluster's backup store has data up to revision " + std::to_string(found.revision);
+  const Snapshot backup = own_backup(cluster);
+  if (backup.cluster_uid.empty()) return "";
+  return "; this cluster's backup store has data up to revision " + std::to_string(backup.revision);
 }
 
 Block source_serves(const Observed& o) {
@@ -114,6 +122,25 @@ void check_role_of_data(Round& r) {
   set_gate(r, Gate::kOpen, "SourceChecked", "the source is not a primary, so this cluster serves as the primary");
 }
 
+// Returns true while the store is being read, which may have newer data than the source.
+bool look_for_lost_data(Round& r) {
+  if (store_is_unchecked(r.cluster)) {
+    if (!store_error(r.o).empty()) return false;
+    block(r, {"", "CheckingStore", "all data is lost; looking for the newest backup", {rule::kAskSourceFirst}, false});
+    return true;
+  }
+  const Journal& journal = r.journal;
+  if (!r.cluster.has_store || !journal.cluster_id || journal.store_check.lost_cluster == journal.cluster_id)
+    return false;
+  Journal next = journal;
+  next.store_check.pending = true;
+  next.store_check.lost_cluster = journal.cluster_id;
+  next.store_check.lost = {};
+  r.write(std::move(next), "CheckingStore", "all data is lost; looking for the newest backup",
+          {rule::kAskSourceFirst, rule::kEarlierDataIsReported});
+  return true;
+}
+
 void await_seeding(Round& r) {
   const ReplicationState& own = r.o.replication;
   if (own.role != Role::kPrimary || own.timelines.size() > 1)
@@ -155,6 +182,13 @@ const Branch* replaced_by(const Observed& o) {
   return line.end() - own < 2 || own[1].origin == Origin::kDrill ? nullptr : &own[1];
 }
 
+bool lacks_writes_of(const ReplicationState& state, const Snapshot& stored) {
+  if (stored.timeline == 0 || !state.records_ancestry || state.timelines.empty() || state.seeding) return false;
+  const auto branch = std::ranges::find(state.ancestry, stored.timeline, &Branch::id);
+  if (branch == state.ancestry.end()) return true;
+  return stored.revision > (branch + 1 == state.ancestry.end() ? state.revision : branch[1].branch_revision);
+}
+
 bool has_diverged(const Observed& o) {
   const ReplicationState &own = o.replication, &source = o.source.state;
   if (own.role == Role::kPrimary || own.role == Role::kUnknown || !source_is_primary(o) || o.source.is_etcd)
@@ -187,12 +221,22 @@ Block source_unreachable(const Observed& o) {
 }
 
 Block source_is_standby(const Observed& o) {
+  if (const Snapshot backup = own_backup(o.cluster); lacks_writes_of(o.source.state, backup))
+    return wait_for_source("SourceIsStandby",
+                           "this cluster has lost data. Its source is a standby with a copy up to revision " +
+                               std::to_string(o.source.state.revision) +
+                               ", but the backup store has writes that this copy lacks, up to "
+                               "revision " +
+                               std::to_string(backup.revision) +
+                               ". Promoting the source would lose them. To allow a restore "
+                               "from the store instead, " +
+                               how_to_confirm(o.cluster));
   return wait_for_source(
       "SourceIsStandby",
       "this cluster has lost data, and its source is a standby with a copy up to revision " +
           std::to_string(o.source.state.revision) + describe_own_backup(o.cluster) +
           ". Promote the source "
-          "with kubectl fairlead promote, and this cluster can follow it. To go on without that copy, " +
+          "with kubectl fairlead promote, and this cluster can follow it. To continue without that copy, " +
           how_to_confirm(o.cluster));
 }
 
@@ -247,7 +291,7 @@ void check_source(Round& r) {
 }
 
 void repair_pair_after_total_loss(Round& r) {
-  if (!has_source_cluster(r.o) || hibernated(r.journal) || !all_data_lost(r.o)) return;
+  if (!has_source_cluster(r.o) || hibernated(r.journal) || !all_data_lost(r.o) || look_for_lost_data(r)) return;
   if (source_is_primary(r.o) && r.cluster.restores_total_loss && !r.journal.restore) return begin_reseed(r, nullptr);
   const std::optional<Block> objection = objection_to_restore(r.o);
   if (objection && (r.o.source.answered || r.cluster.restores_total_loss)) block(r, *objection);

@@ -18,6 +18,8 @@ bool source_is_primary(const Observed& o);  // It has data, and is not the copy 
 bool source_has_copy(const Observed& o);    // It could be promoted.
 // Returns the source's timeline that succeeded this cluster's, or null. That of a drill replaces nothing.
 const Branch* replaced_by(const Observed& o);
+// Returns whether the backup has writes that a cluster in this state does not have.
+bool lacks_writes_of(const ReplicationState& state, const Snapshot& stored);
 // The cluster is a standby or demoted, and its data is not part of the source's history.
 bool has_diverged(const Observed& o);
 

@@ -67,7 +67,9 @@ void begin_reseed(Round& r, const Request* request) {
   next.reseeded_by = request != nullptr ? request->uid : "";
   next.ancestry.clear();
   next.lost_timeline = 0;
-  next.store_check.found = {};
+  // The user gives up what the members have, but not the writes that only the store has.
+  for (Snapshot* backup : {&next.store_check.found, &next.store_check.lost})
+    if (!all_data_lost(r.o) && !(r.journal.seeded && lacks_writes_of(r.o.replication, *backup))) *backup = {};
   if (!next.credential.empty()) next.credential = kNoCredentialYet;
   r.write(std::move(next), "Reseeding",
           request != nullptr ? "FairleadOperation " + request->name + " replaces the data with the source's"

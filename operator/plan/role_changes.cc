@@ -24,7 +24,8 @@ bool is_pending_role_change(const Observed& o, const Request& q) {
   return q.changes_role() && q.finished_ms == 0 && !q.terminating && q.timeline == o.replication.timeline();
 }
 
-TaskState after_promotion(const ReplicationState& state, const Request& q) {
+TaskState after_promotion(const Observed& o, const Request& q) {
+  const ReplicationState& state = o.replication;
   const auto named = std::ranges::find(state.timelines, q.timeline);
   const std::string now = "the cluster is on timeline " + hex(state.timeline());
   if (named == state.timelines.end())
@@ -44,6 +45,9 @@ TaskState after_promotion(const ReplicationState& state, const Request& q) {
         "fairlead reseed"};
   if (state.forced && q.kind == RequestKind::kSwitchover)
     return {Progress::kFailed, "Superseded", "the cluster was promoted by force, so writes may be missing"};
+  if (o.cluster.source == SourceKind::kArchive)
+    return {Progress::kDone, "Promoted",
+            "this cluster is a primary, but the former one cannot be demoted through its archive: stop it yourself"};
   return {Progress::kDone, "Promoted", "this cluster is the primary; point the clients at it"};
 }
 
@@ -104,8 +108,7 @@ TaskState role_change_state(const Observed& o, const Request& q) {
   const Job* job = role_job(o, q);
   if (o.replication.role == Role::kUnknown && job != nullptr)
     return {Progress::kWaiting, "NoQuorum", "no quorum has reported the cluster's role"};
-  if (o.replication.role != Role::kUnknown && q.timeline != o.replication.timeline())
-    return after_promotion(o.replication, q);
+  if (o.replication.role != Role::kUnknown && q.timeline != o.replication.timeline()) return after_promotion(o, q);
   for (const Request& other : o.requests)
     if (q.kind == RequestKind::kSwitchover && other.kind == RequestKind::kAbortSwitchover &&
         is_pending_role_change(o, other))

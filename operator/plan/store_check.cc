@@ -35,6 +35,11 @@ void record_listing(Round& r, const Job& job) {
   check.error.clear();
   check.generation = check.retry_ms = 0;
   const auto is_earlier = [&](const Snapshot& s) { return s.cluster_uid != founding_uid(r.cluster); };
+  if (check.lost_cluster) {
+    const auto own = std::ranges::find_if_not(job.histories, is_earlier);
+    if (own != job.histories.end()) check.lost = *own;
+    return record_check(r, std::move(next), "looked for the newest backup of the lost data");
+  }
   if (const auto newest = std::ranges::find_if(job.histories, is_earlier); newest != job.histories.end())
     check.found = *newest;
   if (continues_earlier_data(r.cluster)) add_restore_ids(next, job.restore_ids);

@@ -93,6 +93,12 @@ std::vector<Scenario> pair_scenarios() {
   const Step save = [](TestWorld& w) { back_up(w); };
   const Step repair = set_spec(R"({"repair": {"totalLoss": "RestoreLatestVerified"}})");
   const Step lost_and_promoted = [=](TestWorld& w) { lose_all_volumes(w), promote_source(w); };
+  const Step save_newer_writes = [](TestWorld& w) { w.replication.source.revision = 2, back_up(w); };
+  const Step promote_despite_advice = [=](TestWorld& w) {
+    const std::string advice = kube::string_at(w.condition("Stalled"), {"message"});
+    EXPECT_NE(advice.find("writes that this copy lacks"), std::string::npos) << advice;
+    promote_source(w);
+  };
   const Json list = {{"mode", "Static"}}, registry = {{"mode", "Discovery"}, {"discovery", {{"embedded", true}}}};
   const std::string one = healthy(1), saved = " backup=Complete/Saved", restored = " restore=Complete/Restored";
   const std::string standby = " replicate Replicating=True/InSync role=standby source=primary timelines=";
@@ -130,7 +136,8 @@ std::vector<Scenario> pair_scenarios() {
        waiting("SourceIsStandby", 1, 1) + kept + " PairHealthy=Unknown/RoleUnknown" + led, 61, "Retain"},
       {"pair primary on old volumes is demoted", 1, in_order({lead_pair, applied_again(promote_source)}),
        "Ready=False/Demoted Degraded=False/AllMembersHealthy pods=1 ready=1 volumes=1 members=1 services=2 budgets=1" +
-           kept + " replicate Replicating=False/Diverged role=demoted source=primary timelines=1",
+           kept +
+           " replicate Replicating=False/Diverged PairHealthy=False/NoStandby role=demoted source=primary timelines=1",
        31, "Retain"},
       {"pair primary is demoted and reseeded", 1, in_order({lead_pair, applied_again(promote_source), request_reseed}),
        healthy(1, 1) + reseeded + " retained=2" + standby + "2", 61, "Retain"},
@@ -140,6 +147,9 @@ std::vector<Scenario> pair_scenarios() {
        one + saved + " restore=none stored=1 PairHealthy=Unknown/SourceUnchecked" + led, 7},
       {"pair primary loses all data", 1, in_order({lead_pair, save, repair, lost_and_promoted}),
        one + saved + " stored=1" + standby + "2", 61},
+      {"pair primary loses more than its standby has", 1,
+       in_order({lead_pair, save_newer_writes, repair, lose_all_volumes, promote_despite_advice}),
+       one + saved + " stored=1 source_lacks_data" + standby + "2", 61},
       {"pair drill", 1, in_order({follow, drill}),
        one + drilled + " Replicating=False/Drill PairHealthy=False/Drill role=primary source=primary timelines=2", 11},
       {"pair drill ended", 3, in_order({follow, drill, request_reseed}),

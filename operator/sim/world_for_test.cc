@@ -214,6 +214,7 @@ std::string TestWorld::end_state() const {
     retained += kube::string_at(*volume, {"spec", "persistentVolumeReclaimPolicy"}) == "Retain" ? 1 : 0;
   if (retained != 0) add("retained", retained);
   if (status_and_reason("EarlierData") == "True/StartedEmpty") text += " earlier_data";
+  if (status_and_reason("EarlierData") == "True/SourceLacksData") text += " source_lacks_data";
   if (status_and_reason("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty())
     text += " shared_node";
   for (const std::string& agent : agents) text += " " + agent;
