@@ -315,7 +315,7 @@ Status choose_line(const Context& c, archive::Recovery& recovery) {
   if (!c.given("ancestry")) return {};
   if (!recovery.goal.is_latest() || c.given("timeline"))
     return invalid_argument("--ancestry cannot be combined with --to-time, --to-rev or --timeline");
-  const Status malformed = invalid_argument("--ancestry needs hexadecimal timelines, such as 5be1:5120,c40d");
+  Status malformed = invalid_argument("--ancestry needs hexadecimal timelines, such as 5be1:5120,c40d");
   int64_t parent_revision = 0;
   for (const std::string& entry : split(c.text("ancestry"), ',')) {
     const size_t colon = entry.find(':');

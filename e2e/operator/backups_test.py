@@ -51,7 +51,7 @@ def test_worstday_commands_of_the_manual_work():
             begin = time.monotonic()
             page.run(here, "restore")
             note(f"restored in place: Ready after {time.monotonic() - begin:.0f} s")
-            check_restored(cluster, writes)
+            revision = check_restored(cluster, writes)
             assert known == (cluster.endpoint(), here.get("secret", "demo-client")["data"]), "clients need different settings"
             assert len(cluster.claims()) == 6, "the old volumes were deleted"
             page.run(here, "old-volumes")
@@ -59,7 +59,7 @@ def test_worstday_commands_of_the_manual_work():
             here("delete", "namespace", here.name, "--timeout=300s")
             here("create", "namespace", here.name)
             page.run(here, "secrets", "new-cluster")
-            check_restored(cluster, writes)
+            check_restored(cluster, writes, revision)  # The newest backup is the one that ended the first restore.
             page.run(here, "resume", "check", "rotate", "continuous")
             _restore_to_a_time(page, cluster)
         assert page.done == set(page.steps) - {"prefix"}, "a step of the page was not run"

@@ -59,15 +59,19 @@ def run_operation(cluster: KubeCluster, task: Json) -> None:
     note(f"{name} is complete after {time.monotonic() - begin:.1f} s")
 
 
-def check_restored(cluster: KubeCluster, writes: list[Write]) -> None:
-    """Asserts that the cluster has exactly the writes up to the snapshot, and that resumed watches get a compaction error."""
+def check_restored(cluster: KubeCluster, writes: list[Write], revision: int = 0) -> int:
+    """Asserts that the cluster has exactly the writes up to the revision, and that resumed watches get a compaction error.
+
+    The revision is by default that of the restored snapshot, and is returned.
+    """
     restored = cluster.namespace.get("flr", cluster.body()["status"]["lastRestore"]["name"])["status"]["snapshot"]
     found = wait_for("the Service to route to a member", lambda: call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=10))
     there = {unb64(one["key"]): (unb64(one.get("value", "")), int(one["mod_revision"])) for one in found["kvs"]}
-    saved = [write for write in writes if write.revision <= restored["revision"]]
+    revision = revision or int(restored["revision"])
+    saved = [write for write in writes if write.revision <= revision]
     assert saved, "the snapshot is from before the load"
     wrong = [write.key for write in saved if there.get(write.key) != (write.value, write.revision)]
-    wrong += [write.key for write in writes if write.revision > restored["revision"] and write.key in there]
+    wrong += [write.key for write in writes if write.revision > revision and write.key in there]
     assert not wrong and len(there) == restored["keys"], f"{len(there)} keys, {restored}; wrong: {wrong[:5]}"
     seen = max(write.revision for write in writes)
     assert int(found["header"]["revision"]) > seen
@@ -75,3 +79,4 @@ def check_restored(cluster: KubeCluster, writes: list[Write]) -> None:
     with urllib.request.urlopen(f"{cluster.endpoint()}/v3/watch", watch, timeout=60) as answers:
         assert any(b"compact_revision" in line for line in answers)
     note(f"{len(saved)} acknowledged writes up to the snapshot are there, {len(writes) - len(saved)} later ones are not")
+    return revision

@@ -81,7 +81,7 @@ Condition earlier_data_condition(const Observed& o) {
   const std::string type = "EarlierData";
   const Journal& journal = o.cluster.journal;
   if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member has started yet"};
-  const Condition none{type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
+  Condition none{type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
   const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
                            journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
   const bool was_standby = o.cluster.starts_as_standby && journal.source_checks == 0;  // in an earlier release

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "operator/plan/rules.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {

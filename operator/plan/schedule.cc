@@ -85,7 +85,7 @@ class Scheduler {
     if (!s_.has_store && o_.store.empty()) return missing_store_state();
     if (!s_.missing.empty())
       return {Progress::kFailed, "StoreUnusable", "backups cannot be saved, because " + s_.missing + " does not exist"};
-    const TaskState on_time = state_between_runs();
+    TaskState on_time = state_between_runs();
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
     const TimeMs retry = last_backup_is_outdated() ? status_.last_due_ms + 1000 : retry_time(o_, s_);
     const TimeMs due = std::max({s_.due_ms, at_once ? s_.created_ms : 0, retry <= o_.now_ms ? retry : 0});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "operator/controller/results.h"
 #include "operator/plan/rules.h"
 
@@ -100,8 +101,11 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
   const Json& last = at(before, {"status", "intent", "lastRestore", "snapshot"});
-  expect_(kube::controller_of(restore).is_null() || !last.contains("timeline") ||
-              at(result, {"timeline"}) != at(last, {"timeline"}) || at(result, {"revision"}) <= at(last, {"revision"}),
+  const auto timeline = [](const Json& snapshot) {
+    return parse_integer<uint64_t>(string_at(snapshot, {"timeline"}), 16).value_or(0);
+  };
+  expect_(kube::controller_of(restore).is_null() || timeline(last) == 0 || timeline(result) != timeline(last) ||
+              at(result, {"revision"}) <= at(last, {"revision"}),
           rule::kRestoreOwnLine, "an automatic restore brings back writes that the last restore has discarded");
   expect_(result.contains("restored"), rule::kValidateBeforeRestore,
           "stops the members before the snapshot is restored to the new volume");

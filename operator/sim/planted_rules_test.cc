@@ -50,6 +50,7 @@ void try_everything(FirstFailure& failure, int rule) {
   const bool is_recent = rule >= plan::rule::kAdoptPredecessor;
   std::vector<Scenario> scenarios = crash_scenarios();
   if (is_recent) std::ranges::reverse(scenarios);
+  if (is_recent) std::ranges::stable_sort(scenarios, {}, &Scenario::replicas);  // Small clusters run much faster.
   const auto try_random_worlds = [&] {
     failure.trying = "random worlds";
     for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).run();
