@@ -346,4 +346,6 @@ def test_a_server_that_stops_says_so(work, kind):
         w.next()
         s.popen.terminate()
         frames = shown(w.frames(2))
-        assert frames[0]["error"]["code"] == 14 and frames[1] is None, (s.program, frames)
+        # etcd reports Canceled instead of Unavailable if its gateway's connection closes before its server does.
+        codes = (1, 14) if kind == "etcd" else (14,)
+        assert frames[0]["error"]["code"] in codes and frames[1] is None, (s.program, frames)
