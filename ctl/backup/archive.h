@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/backup_key/key.h"
 #include "base/retention.h"
-#include "ctl/backup/key.h"
 #include "ctl/backup/location.h"
 #include "ctl/backup/manifest.h"
 #include "ctl/backup/reason.h"

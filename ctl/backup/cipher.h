@@ -8,7 +8,7 @@
 #include <memory>
 #include <string_view>
 
-#include "ctl/backup/key.h"
+#include "base/backup_key/key.h"
 #include "ctl/backup/sink.h"
 
 namespace fairlead::backup {

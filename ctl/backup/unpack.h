@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "ctl/backup/key.h"
+#include "base/backup_key/key.h"
 #include "ctl/backup/sink.h"
 
 namespace fairlead::backup {

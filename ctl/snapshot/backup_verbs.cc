@@ -94,18 +94,28 @@ std::string summary_json(const archive::Contents& contents) {
   std::iota(order.begin(), order.end(), 0);
   std::ranges::stable_sort(order, std::greater(), [&](size_t i) { return items[i].last_ms; });
   nlohmann::ordered_json result = {{"histories", nlohmann::json::array()}};
+  const auto name_of = [&](size_t i) {
+    if (!items[i].snapshot) return contents.generation(i).name();
+    const std::optional<Backup>& saved = contents.backup(i).backup;
+    return saved ? saved->manifest.name : std::string();
+  };
   std::set<std::string> names;
   for (const size_t i : order) {
     const archive::Item& item = items[i];
     if (contents.inventory.is_drill(item.timeline)) continue;
     const std::optional<Backup> none, &saved = item.snapshot ? contents.backup(i).backup : none;
     if (saved && !saved->manifest.note.empty()) result.emplace("note", saved->manifest.note);
-    const std::string name = saved ? saved->manifest.name : contents.generation(i).name();
+    const std::string name = name_of(i);
     const bool may_have_keys = item.last_revision > 1 || item.broken || (saved && !saved->problem.empty());
     if (!may_have_keys || names.size() == kHistoriesMax || !names.insert(name).second) continue;
+    int64_t revision = item.last_revision;  // The newest snapshot may be from a member that was behind.
+    for (const size_t other : order)
+      if (item.timeline != 0 && items[other].timeline == item.timeline && name_of(other) == name &&
+          !contents.inventory.was_reverted(items[other]))
+        revision = std::max(revision, items[other].last_revision);
     result["histories"].push_back({{"name", name.substr(0, 128)},
                                    {"timeline", hex(item.timeline)},
-                                   {"revision", item.last_revision},
+                                   {"revision", revision},
                                    {"time", format_rfc3339({item.last_ms / 1000})}});
   }
   result["unreadable"] = contents.archive.unreadable.size();

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "base/backup_key/key.h"
 #include "ctl/backup/archive.h"
-#include "ctl/backup/key.h"
 #include "ctl/backup/location.h"
 #include "ctl/backup/selection.h"
 #include "ctl/cli/command.h"

@@ -8,6 +8,8 @@ tests:
       - {series: 'fairlead_operator_backup_due_timestamp_seconds{schedule="good"}', values: 600+60x120}
       - {series: 'fairlead_operator_backup_last_failed{schedule="bad"}', values: 0x9 1x110}
       - {series: 'fairlead_operator_backup_last_failed{schedule="good"}', values: 0x120}
+      - {series: 'fairlead_operator_backups_without_key{schedule="bad"}', values: 0x9 2x110}
+      - {series: 'fairlead_operator_backups_without_key{schedule="good"}', values: 0x120}
       - {series: 'fairlead_operator_backup_drill_succeeded{schedule="bad"}', values: 1x9 0x110}
       - {series: 'fairlead_operator_backup_drill_succeeded{schedule="good"}', values: 1x120}
     promql_expr_test:
@@ -16,6 +18,7 @@ tests:
         eval_time: 60m
         exp_samples:
           - {labels: '{alertname="FairleadBackupFailed", schedule="bad"}', value: 1}
+          - {labels: '{alertname="FairleadBackupKeyMissing", schedule="bad"}', value: 1}
           - {labels: '{alertname="FairleadRestoreDrillFailed", schedule="bad"}', value: 1}
       - expr: count by (schedule) (ALERTS{alertstate="firing", alertname="FairleadBackupOverdue"})
         eval_time: 80m

@@ -19,6 +19,10 @@ def agents(cluster):
     return [pod for pod in pods if is_true(pod, "Ready") and "deletionTimestamp" not in pod["metadata"]]
 
 
+def wait_for_schedule(here, name, reason):
+    here("wait", f"flbs/{name}", f"--for=jsonpath={{.status.conditions[?(@.type=='Ready')].reason}}={reason}", "--timeout=120s")
+
+
 def wait_for_archived_keys(cluster, count):
     def restorable():
         return run_task(cluster, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]["keys"] == count
@@ -43,6 +47,8 @@ def test_secrets_take_effect_while_pods_run():
             note(f"the Secret {name} took effect after {time.monotonic() - begin:.0f} s")
             cluster.reports("Archiving", "InSync")
 
+        schedule = create_task(cluster, SCHEDULE, schedule="@daily", immediate=True)
+        here("wait", f"flbs/{schedule}", "--for=condition=LastBackupSucceeded", "--timeout=120s")
         new_key = secrets.token_hex(32)
         rotate("key", {"key": f"{new_key}\n{old_key}\n"})
         s3.rotate_credentials()
@@ -54,6 +60,9 @@ def test_secrets_take_effect_while_pods_run():
         rotate("key", {"key": new_key})
         cluster.wait_until("a shorter window", lambda: cluster.body()["status"]["archive"].get("firstRecoverableTime", "") > first_time)
         wait_for_archived_keys(cluster, 2)
+        wait_for_schedule(here, schedule, "KeyMissing")
+        rotate("key", {"key": f"{new_key}\n{old_key}\n"})
+        wait_for_schedule(here, schedule, "Scheduled")
         assert uids(cluster.pods()) == members
 
         begin = time.monotonic()
@@ -138,7 +147,7 @@ def test_earlierstore_is_always_checked():
         cluster = KubeCluster(here, 1, backup={"store": {**store, "s3": {**store["s3"], "bucket": "mistyped"}}})
         cluster.reports("EarlierData", "StoreUnreadable")
         schedule = create_task(cluster, SCHEDULE, schedule="@daily")
-        here("wait", f"flbs/{schedule}", "--for=jsonpath={.status.conditions[?(@.type=='Ready')].reason}=StoreUnusable", "--timeout=120s")
+        wait_for_schedule(here, schedule, "StoreUnusable")
         here.patch("flc", "c", {"spec": {"backup": {"store": store}}})
         assert earlier in cluster.reports("EarlierData", "StartedEmpty") and not cluster.has("first")
         assert earlier in plugin(here, "backups", "c")

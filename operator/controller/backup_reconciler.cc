@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/backup_key/key.h"
 #include "operator/controller/backup_objects.h"
+#include "operator/controller/certificates.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/execute.h"
 #include "operator/controller/jobs.h"
@@ -46,6 +48,7 @@ class BackupRound {
     for (plan::Schedule& s : o_.schedules) {
       const Json store = s.has_store ? kube::at(schedules_.at(s.name), {"spec", "store"}) : crd::json_of(o_.store);
       ASSIGN_OR_RETURN(s.missing, missing_part_of(store));
+      RETURN_IF_ERROR(read_key_ids(kube::string_at(store, {"encryptionKeySecret"}), &s));
     }
     return {};
   }
@@ -90,6 +93,19 @@ class BackupRound {
       if (found.code() != Code::kPermissionDenied) RETURN_IF_ERROR(found);
     }
     return std::string();
+  }
+
+  Status read_key_ids(const std::string& secret_name, plan::Schedule* schedule) {
+    if (secret_name.empty() || !schedule->missing.empty()) return {};
+    const Result<Json> secret = api_.get(kube::gvr::kSecrets, {key_.ns, secret_name});
+    if (secret.code() == Code::kPermissionDenied) return {};
+    RETURN_IF_ERROR(secret.status());
+    std::vector<std::string>& ids = schedule->key_ids.emplace();
+    const Result<backup::Key> key = backup::parse_key(text_at(*secret, "key"));
+    if (!key.is_ok()) return {};
+    ids.push_back(key->id_text());
+    for (const std::string& earlier : key->earlier) ids.push_back(backup::Key{earlier}.id_text());
+    return {};
   }
 
   Status observe_cluster() {

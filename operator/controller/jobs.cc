@@ -5,6 +5,7 @@
 #include "base/join.h"
 #include "base/planted.h"
 #include "base/text.h"
+#include "operator/controller/backup_note.h"
 #include "operator/controller/job_builder.h"
 #include "operator/controller/objects.h"
 #include "operator/plan/plan.h"
@@ -20,20 +21,10 @@ std::string below(std::string folder, std::string path) {
   return path.empty() ? folder : folder + "/" + path;
 }
 
-constexpr std::string_view kRestoreIdsNote = "restoreIDs=";
-
 // Earlier releases reject the flags --note and --ancestry.
 bool has_current_flags(const crd::Cluster& cluster) {
   const std::string& version = cluster.status.fairlead_version;
   return !version.empty() && !version.starts_with("0.1.") && !version.starts_with("0.2.");
-}
-
-// Has as many of the newest IDs as fit.
-std::string note_of(const std::vector<std::string>& restore_ids) {
-  constexpr size_t kNoteBytesMax = 1024;
-  std::vector<std::string> kept = restore_ids;
-  while (kRestoreIdsNote.size() + join(kept, ",").size() > kNoteBytesMax) kept.erase(kept.begin());
-  return std::string(kRestoreIdsNote) + join(kept, ",");
 }
 
 void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
@@ -42,9 +33,8 @@ void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
   job.add({"save", "--endpoints=" + join(snapshot_endpoints(cluster), ","), "--dial-timeout=10s",
            "--to=" + store_url(at(backup, {"status", "store"}), folder),
            "--name=" + (PLANTED(kOperatorBackupsByName) ? cluster.meta.name : founding_uid(cluster))});
-  if (const std::vector<std::string>& ids = cluster.status.journal.restore_ids;
-      !ids.empty() && has_current_flags(cluster))
-    job.add({"--note=" + note_of(ids)});
+  if (const std::string note = backup_note(cluster.status.journal); !note.empty() && has_current_flags(cluster))
+    job.add({"--note=" + note});
   if (uses_client_tls(cluster)) job.use_certificates("tls", plan::certificates_name(cluster.meta.name), "--");
 }
 
@@ -137,14 +127,6 @@ Json requested_list_job(const Json& operation, const crd::Cluster& cluster, cons
       job.finish(plan::child_name(cluster.meta.name, "backups", kube::uid_of(operation)), operation, kTimeoutSeconds);
   object["spec"]["template"]["metadata"]["labels"]["fairlead.io/operation-uid"] = kube::uid_of(operation);
   return object;
-}
-
-std::vector<std::string> restore_ids_in_note(const std::string& note) {
-  constexpr size_t kIdBytesMax = 63;
-  if (!note.starts_with(kRestoreIdsNote)) return {};
-  std::vector<std::string> ids = split(note.substr(kRestoreIdsNote.size()), ',');
-  std::erase_if(ids, [](const std::string& id) { return id.size() > kIdBytesMax; });
-  return ids;
 }
 
 bool knows_own_line(const crd::Cluster& cluster) {

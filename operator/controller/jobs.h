@@ -38,8 +38,6 @@ kube::Json list_job(const kube::Json& owner, const crd::Cluster& cluster, const 
                     const std::string& name);
 // Builds the Job of a FairleadOperation with listBackups.
 kube::Json requested_list_job(const kube::Json& operation, const crd::Cluster& cluster, const Defaults& defaults);
-// A backup's note records the IDs of the restores that its data has been through.
-std::vector<std::string> restore_ids_in_note(const std::string& note);
 // Whether an automatic restore can name the cluster's line of timelines.
 bool knows_own_line(const crd::Cluster& cluster);
 

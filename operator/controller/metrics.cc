@@ -35,6 +35,8 @@ void add_schedule(const ScheduleMetrics& f, prometheus::Registry& registry) {
   };
   set("fairlead_operator_backups", "Number of FairleadBackups of a schedule that have a snapshot.", f.backups);
   set("fairlead_operator_backup_stored_bytes", "Total size of a schedule's backups in the store.", f.stored_bytes);
+  set("fairlead_operator_backups_without_key", "Number of a schedule's backups whose key is not in the store's Secret.",
+      f.status.backups_without_key);
   set("fairlead_operator_backup_last_failed", "1 if the most recently finished backup failed.",
       f.status.last_backup.progress == plan::Progress::kFailed ? 1 : 0);
   if (f.status.last_success_ms != 0) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "operator/controller/backup_note.h"
 #include "operator/controller/container_status.h"
 #include "operator/controller/jobs.h"
 #include "operator/controller/objects.h"
@@ -35,7 +36,7 @@ void read_listing(const Json& result, plan::Job* job) {
     found.revision = int_at(history, {"revision"});
     found.timeline = timeline_in(history);
   }
-  job->restore_ids = restore_ids_in_note(string_at(result, {"note"}));
+  read_backup_note(string_at(result, {"note"}), job);
   job->state = {Progress::kDone, kComplete, ""};
   if (job->histories.empty() && int_at(result, {"unreadable"}) != 0)
     job->state = {Progress::kFailed, "JobFailed", "some objects in the store cannot be read"};
@@ -55,7 +56,8 @@ void read_result(const Json& result, plan::Job* job) {
                    .keys = int_at(restored, {"keys"}),
                    .hash = int_at(restored, {"hash"}),
                    .skipped = int_at(restored, {"skipped"}),
-                   .timeline = timeline_in(result)};
+                   .timeline = timeline_in(result),
+                   .key_id = string_at(result, {"encryption", "keyID"})};
   if (job->task == plan::Task::kList) return read_listing(result, job);
   job->data_bytes = int_at(restored, {"bytes"});
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});

@@ -43,6 +43,7 @@ void map_fields(Fields& f, plan::Snapshot& s) {
   f.field("sha256", s.sha256);
   f.field("skipped", s.skipped);
   f.hex_id("timeline", s.timeline);
+  f.field("keyID", s.key_id);
   s.restored |= !f.input("keys").is_null();
   if (!s.restored) return;
   f.field("keys", s.keys, Emit::kAlways);
@@ -76,6 +77,7 @@ void map_fields(Fields& f, plan::ScheduleStatus& s) {
   f.time("nextScheduleTime", s.next_ms);
   f.time("lastSuccessfulTime", s.last_success_ms);
   f.field("runs", s.runs, Emit::kAlways);
+  f.field("backupsWithoutKey", s.backups_without_key);
   f.field("lastDrill", s.last_drill);
 }
 

@@ -232,6 +232,7 @@ static void map_fields(Fields& f, plan::StoreCheck& c) {
   f.field("found", c.found);
   f.hex_id("lostClusterID", c.lost_cluster.value);
   f.field("lost", c.lost);
+  f.field("missing", c.missing);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {

@@ -8,6 +8,7 @@
 #include <condition_variable>
 #include <map>
 
+#include "operator/member/replication.h"
 #include "proto/fairlead.grpc.pb.h"
 #include "proto/rpc.grpc.pb.h"
 
@@ -42,7 +43,7 @@ class FakeMember final : public etcdserverpb::Maintenance::Service,
   bool silent = false, learner = false, list_fails = false, write_fails = false;
   bool linearizable_asked = false;
   bool first_release = false;
-  uint64_t fence = 0;
+  uint64_t fence = 0, leader = 12;
 
   // Of the last change: the call with what it asked for, and its guards as they came.
   std::string changed;
@@ -56,7 +57,7 @@ class FakeMember final : public etcdserverpb::Maintenance::Service,
     changed_.wait(lock, [this] { return !silent; });
     reply->mutable_header()->set_cluster_id(7);
     reply->mutable_header()->set_member_id(11);
-    reply->set_leader(12);
+    reply->set_leader(leader);
     reply->set_raftterm(3);
     reply->set_version("3.7.1");
     reply->set_dbsize(4096);
@@ -201,6 +202,15 @@ TEST(GrpcClient, ARefusedPortSaysSo) {
   EXPECT_FALSE(round.answers[0].error.empty());
   EXPECT_TRUE(round.list.asked);
   EXPECT_FALSE(round.list.answered);
+}
+
+TEST(SourceReader, AnEtcdMemberWithoutALeaderIsNoAnswer) {
+  FakeMember etcd;
+  Source source;
+  source.endpoints = {"http://" + etcd.endpoint()};
+  EXPECT_TRUE(SourceReader().read(source).is_etcd);
+  etcd.leader = 0;
+  EXPECT_FALSE(SourceReader().read(source).answered);
 }
 
 TEST(GrpcClient, ALearnersListIsNotTheClusters) {

@@ -59,6 +59,7 @@ Result<plan::SourceState> read_etcd(const std::shared_ptr<grpc::Channel>& channe
   ASSIGN_OR_RETURN(const auto status,
                    call<etcdserverpb::StatusResponse>(channel, "/etcdserverpb.Maintenance/Status",
                                                       etcdserverpb::StatusRequest(), deadline, token));
+  if (status.leader() == 0) return unavailable("etcdserver: no leader");
   const auto is_fence = [](const std::string& error) { return error.find("alarm:CORRUPT") != std::string::npos; };
   plan::SourceState source{.answered = true, .is_etcd = true};
   source.state.role = std::ranges::any_of(status.errors(), is_fence) ? plan::Role::kDemoted : plan::Role::kPrimary;

@@ -105,6 +105,9 @@ std::optional<Condition> replication_condition(const Observed& o) {
     return problem("ReplicatorFailed", details);
   if (state.seeding || state.role == Role::kPrimary)
     return problem("Seeding", "the copy of the source is not complete yet; " + details);
+  if (state.lag_ms > kReplicationLagMaxMs && o.cluster.source == SourceKind::kArchive)
+    return problem("Lagging", "the standby is over 90 s behind; " + details +
+                                  ". A standby cannot follow a source that was restored. " + reseed_advice(o.cluster));
   if (state.lag_ms > kReplicationLagMaxMs) return problem("Lagging", "the standby is over 90 s behind; " + details);
   return Condition{"Replicating", Truth::kTrue, "InSync", "the standby is following its source"};
 }

@@ -61,6 +61,7 @@ struct ScheduleStatus {
   TimeMs next_ms = 0;      // next scheduled time
   TimeMs last_success_ms = 0;
   int64_t runs = 0;  // number of backups started
+  int64_t backups_without_key = 0;
   std::optional<DrillResult> last_drill;
   // Conditions: kDone is True, kFailed is False, kWaiting is Unknown. `verified` is the last restore drill's result.
   TaskState ready, last_backup, verified;
@@ -84,6 +85,8 @@ struct Schedule : ObjectRef {
   int64_t drill_every = 0;  // Every nth backup gets a restore drill; 0 disables drills.
   std::optional<backup::Retention> retention;
   std::string missing;  // a Secret or PersistentVolumeClaim of the store that does not exist
+  // The fingerprints of the keys in the store's Secret. It is not set if the store has no key, or the Secret cannot be read.
+  std::optional<std::vector<std::string>> key_ids;
   ScheduleStatus status;
 };
 

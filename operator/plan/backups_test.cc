@@ -206,6 +206,23 @@ TEST_F(Schedules, BackUpAtOnceAfterAReseedOrAChangeOfTheStore) {
   EXPECT_EQ(planned(), "s-3601 Scheduled");
 }
 
+TEST_F(Schedules, BackUpAtOnceAndReportWhenAKeyIsRemoved) {
+  const auto save_with = [&](const char* key) {
+    Backup& backup = add(Progress::kDone);
+    backup.status.store = o.store;
+    backup.status.snapshot = Snapshot{.location = "a/1", .time_ms = kHourMs, .key_id = key};
+  };
+  save_with("old");
+  s.key_ids = {"new", "old"};
+  EXPECT_EQ(planned(), "Scheduled");
+  s.key_ids = {"new"};
+  EXPECT_EQ(planned(), "s-3601 KeyMissing");
+  save_with("new");
+  EXPECT_EQ(planned(), "KeyMissing");
+  o.backups.erase(o.backups.begin());
+  EXPECT_EQ(planned(), "Scheduled");
+}
+
 TEST_F(Schedules, ReportAStoreThatHasRejectedAManualBackup) {
   add(Progress::kDone);
   Backup& manual = add(Progress::kFailed, "");

@@ -311,6 +311,14 @@ TEST_F(Pairs, APromotedFollowerOfAnArchiveReportsThatItsSourceMayStillServe) {
   EXPECT_EQ(condition("Replicating"), "False/SourceNotDemoted");
 }
 
+TEST_F(Pairs, AFollowerOfAnArchiveThatIsStuckIsAdvisedToReseed) {
+  o_.cluster.source = SourceKind::kArchive;
+  o_.replication.lag_ms = kReplicationLagMaxMs + 1;
+  EXPECT_EQ(condition("Replicating"), "False/Lagging");
+  const auto advises = [](const Condition& c) { return c.message.find("fairlead reseed") != std::string::npos; };
+  EXPECT_TRUE(std::ranges::any_of(decide().report.conditions, advises));
+}
+
 TEST_F(Pairs, AClusterThatDoesNotFollowIsNotAHealthyStandby) {
   o_.replication.role = Role::kDemoted;
   EXPECT_EQ(condition("PairHealthy"), "False/NoStandby");

@@ -23,6 +23,11 @@ std::string place_in_store(const Snapshot& backup) {
          ")";
 }
 
+bool began_empty(const Journal& journal) {
+  return !journal.last_restore && journal.founding_uid.empty() &&
+         journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
+}
+
 }  // namespace
 
 bool resume_on_volumes(Round& r) {
@@ -77,24 +82,29 @@ Truth had_earlier_data(const Observed& o) {
   return store_is_unchecked(o.cluster) ? Truth::kUnknown : Truth::kFalse;
 }
 
+const Snapshot* backup_with_missing_writes(const Observed& o) {
+  const Journal& journal = o.cluster.journal;
+  const StoreCheck& check = journal.store_check;
+  if (lacks_writes_of(o.replication, check.missing)) return &check.missing;
+  if (!journal.seeded) return nullptr;
+  if (lacks_writes_of(o.replication, check.lost)) return &check.lost;
+  return began_empty(journal) && lacks_writes_of(o.replication, check.found) ? &check.found : nullptr;
+}
+
 Condition earlier_data_condition(const Observed& o) {
   const std::string type = "EarlierData";
   const Journal& journal = o.cluster.journal;
   if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member has started yet"};
   Condition none{type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
-  const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
-                           journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
   const bool was_standby = o.cluster.starts_as_standby && journal.source_checks == 0;  // in an earlier release
   if (o.cluster.ignores_earlier_data) return none;
   const std::string or_ignore = "set the annotation fairlead.io/ignore-earlier-data=true";
   const Snapshot& stored = journal.store_check.found;
-  for (const Snapshot* backup : {&journal.store_check.lost, &stored}) {
-    if (!journal.seeded || !lacks_writes_of(o.replication, *backup) || (backup == &stored && !began_empty)) continue;
+  if (const Snapshot* backup = backup_with_missing_writes(o))
     return {type, Truth::kTrue, "SourceLacksData",
             "the cluster has copied its source, but there are writes that the source lacks in " +
                 place_in_store(*backup) + ": restore them on the primary, or " + or_ignore};
-  }
-  if (!began_empty || was_standby) return none;
+  if (!began_empty(journal) || was_standby) return none;
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {
     if (!name.empty()) found += (found.empty() ? "" : ", ") + (kind + name);

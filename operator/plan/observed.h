@@ -156,6 +156,8 @@ struct StoreCheck {
   // The search is repeated when a cluster of a pair has lost all data, to compare its own backups with the source's copy.
   ClusterId lost_cluster;
   Snapshot lost;  // the newest data of that cluster
+  // A backup with writes that the source lacked. Later backups name it, so that a recreated cluster still reports it.
+  Snapshot missing;
 
   bool operator==(const StoreCheck&) const = default;
 };

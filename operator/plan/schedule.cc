@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "base/text.h"
+#include "base/units.h"
 #include "operator/plan/backups.h"
 #include "operator/plan/round.h"
 
@@ -51,6 +52,7 @@ class Scheduler {
       if (said.reason != "RemovalFailed" || status_.ready.progress != Progress::kDone) continue;
       status_.ready = {Progress::kDone, said.reason, b->name + ": " + said.message};
     }
+    report_missing_key();
     // Record a backup's result in the schedule's status before the backup can be deleted.
     if (!(status_ == s_.status)) return changes_.push_back(WriteSchedule{s_.name, status_});
     if (!s_.suspend && !o_.restoring) remove_old();
@@ -102,12 +104,30 @@ class Scheduler {
     return on_time;
   }
 
-  // After a reseed or a change of the store, the next backup must not wait for its scheduled time.
+  bool lacks_key(const Backup& b) const {
+    if (!s_.key_ids || !is_good(b) || (!s_.has_store && b.status.store != o_.store)) return false;
+    const std::string id = b.status.snapshot.value_or(Snapshot()).key_id;
+    return !id.empty() && std::ranges::count(*s_.key_ids, id) == 0;
+  }
+
+  // The user is told while the removed key can probably still be found.
+  void report_missing_key() {
+    std::vector<const Backup*> unreadable = own_;
+    std::erase_if(unreadable, [&](const Backup* b) { return !lacks_key(*b); });
+    status_.backups_without_key = std::ssize(unreadable);
+    if (unreadable.empty() || status_.ready.progress != Progress::kDone) return;
+    status_.ready = {Progress::kFailed, "KeyMissing",
+                     "the encryption Secret has no key for " + format_count(std::ssize(unreadable), "backup") +
+                         ", of which the newest is " + unreadable.back()->name +
+                         ": add the earlier key to the Secret on a second line, or wait until those backups expire"};
+  }
+
+  // After a reseed, or a change of the store or its key, the next backup must not wait for its scheduled time.
   bool last_backup_is_outdated() const {
     if (own_.empty() || !is_good(*own_.back())) return false;
     const BackupStatus& last = own_.back()->status;
     const Snapshot snapshot = last.snapshot.value_or(Snapshot());
-    return (!s_.has_store && !last.store.empty() && last.store != o_.store) ||
+    return lacks_key(*own_.back()) || (!s_.has_store && !last.store.empty() && last.store != o_.store) ||
            (!o_.seeded_line.empty() && snapshot.timeline != 0 && !is_on_line(snapshot, o_.seeded_line));
   }
 

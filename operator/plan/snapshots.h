@@ -36,6 +36,7 @@ struct Snapshot {
   int64_t hash = 0;       // HashKV of the restored data
   int64_t skipped = 0;    // number of newer backups skipped as damaged
   uint64_t timeline = 0;
+  std::string key_id = {};  // the fingerprint of the encryption key, if the snapshot has one
 
   bool operator==(const Snapshot&) const = default;
 };
@@ -63,6 +64,7 @@ struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   bool listed = false;
   std::vector<Snapshot> histories = {};  // the latest point of each cluster that has data in the store, newest first
   std::vector<std::string> restore_ids = {};
+  Snapshot missing = {};  // StoreCheck::missing of the cluster that has saved the newest backup
 };
 
 // A FairleadRestore.

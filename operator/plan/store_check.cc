@@ -42,7 +42,10 @@ void record_listing(Round& r, const Job& job) {
   }
   if (const auto newest = std::ranges::find_if(job.histories, is_earlier); newest != job.histories.end())
     check.found = *newest;
-  if (continues_earlier_data(r.cluster)) add_restore_ids(next, job.restore_ids);
+  if (continues_earlier_data(r.cluster)) {
+    add_restore_ids(next, job.restore_ids);
+    check.missing = job.missing;
+  }
   record_check(r, std::move(next), "looked for backups of earlier clusters with this name");
 }
 
@@ -54,6 +57,15 @@ void record_result(Round& r, const Job& job) {
   Journal next = r.journal;
   next.store_check.by_restore = true;
   record_check(r, std::move(next), "this image reports no listing, so a test restore will read the store");
+}
+
+void record_missing_writes(Round& r) {
+  const Snapshot* backup = backup_with_missing_writes(r.o);
+  if (backup == nullptr || *backup == r.journal.store_check.missing) return;
+  Journal next = r.journal;
+  next.store_check.missing = *backup;
+  r.write(std::move(next), "StoreChecked", "the backup store has writes that the source lacks",
+          {rule::kEarlierDataIsReported});
 }
 
 }  // namespace
@@ -83,8 +95,9 @@ void check_store(Round& r) {
     if (job.task == Task::kList && (!wanted || job.name != name))
       return r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the Job that has read the backup store",
                    {rule::kCheckOwnership});
+  if (!wanted) return record_missing_writes(r);
   // Under a ResourceQuota, the Job's pod must not take the place of an initial member's.
-  if (!wanted || (!r.journal.members.empty() && !r.journal.cluster_id)) return;
+  if (!r.journal.members.empty() && !r.journal.cluster_id) return;
   if (const Job* job = find_job(r.o, name)) {
     if (job->state.progress != Progress::kWaiting) return record_result(r, *job);
     return r.wake_at(r.o.now_ms + kListCheckMs);

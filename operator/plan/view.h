@@ -136,6 +136,8 @@ bool continues_earlier_data(const Cluster& cluster);  // or may do so, by its sp
 
 // earlier_data.cc: whether volumes or backups show that a cluster with this name has existed
 Truth had_earlier_data(const Observed& o);
+// Returns a backup with writes that the cluster did not get when it copied its source, or null.
+const Snapshot* backup_with_missing_writes(const Observed& o);
 Condition earlier_data_condition(const Observed& o);  // earlier_data.cc
 Condition protection_condition(const Observed& o);    // volumes.cc
 Condition space_condition(const Observed& o);         // storage.cc

@@ -150,6 +150,10 @@ std::vector<Scenario> pair_scenarios() {
       {"pair primary loses more than its standby has", 1,
        in_order({lead_pair, save_newer_writes, repair, lose_all_volumes, promote_despite_advice}),
        one + saved + " stored=1 source_lacks_data" + standby + "2", 61},
+      {"pair standby without some writes is recreated", 1,
+       in_order(
+           {lead_pair, save_newer_writes, repair, lose_all_volumes, promote_despite_advice, applied_again(nothing)}),
+       one + " stored=2 source_lacks_data" + standby + "2", 97},
       {"pair drill", 1, in_order({follow, drill}),
        one + drilled + " Replicating=False/Drill PairHealthy=False/Drill role=primary source=primary timelines=2", 11},
       {"pair drill ended", 3, in_order({follow, drill, request_reseed}),

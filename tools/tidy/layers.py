@@ -31,7 +31,7 @@ CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS = "server/config", "server/bootstrap", "s
 PROXY_COMMON, LEASING = "server/proxy/common", "server/proxy/leasing"
 SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
-HTTP, X509, DNS, OS = "base/http", "base/x509", "base/dns", "base/os"
+HTTP, X509, DNS, OS, BACKUP_KEY = "base/http", "base/x509", "base/dns", "base/os", "base/backup_key"
 BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
 STREAM, SOURCES, ARCHIVE = "ctl/replication/stream", "ctl/replication/sources", "ctl/replication/archive"
 
@@ -42,6 +42,7 @@ LAYERS = {
     HTTP: [OS],
     X509: [],
     DNS: [],
+    BACKUP_KEY: [],
     "proto": [],
     RAFT: [],
     MVCC: [],
@@ -84,22 +85,22 @@ LAYERS = {
     MEMBER: [PLAN, "proto"],
     PKI: [X509],
     CRON: [],
-    CONTROLLER: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, HTTP, X509],
+    CONTROLLER: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, HTTP, X509, BACKUP_KEY],
     "operator/main": [CONTROLLER, KUBE, MEMBER],
     APISERVER: [KUBE],
     "operator/sim": [CONTROLLER, APISERVER, PLAN, CRD, KUBE, MEMBER, PKI, RAFT, STATE],
     LOCAL: [APISERVER, KUBE, HTTP, OS],
     "operator/kubectl": [KUBE, CRD, HTTP],
     "fuzz": [],
-    BACKUP: [HTTP, OS, STATE],
+    BACKUP: [BACKUP_KEY, HTTP, OS, STATE],
     STREAM: [STATE, MVCC, "proto"],
     REPLICATOR: [STREAM, STATE, MVCC, "proto"],
     SOURCES: [STREAM, CLIENT, CLI, BOLT, STATE, MVCC, "proto"],
-    ARCHIVE: [BACKUP, STREAM, STATE, MVCC, "proto"],
+    ARCHIVE: [BACKUP, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
     CLI: [BACKUP, BOLT, "proto"],
     CLIENT: [CLI, DIAGNOSIS, HTTP, X509, DNS, "proto"],
     DOCTOR: [CLIENT, CLI, DIAGNOSIS, HTTP, "proto"],
-    SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, BACKUP_KEY, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
     "ctl/replication": [SNAPSHOT, CLIENT, CLI, BACKUP, STREAM, SOURCES, ARCHIVE, REPLICATOR, NET, BOLT, STATE, MVCC, "proto"],

@@ -18,6 +18,14 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.name }} failed."
           description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
+      - alert: FairleadBackupKeyMissing
+        expr: max without (instance, pod) (fairlead_operator_backups_without_key) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Backups of {{ $labels.name }} are encrypted with a key that is no longer in the Secret."
+          description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
       - alert: FairleadRestoreDrillFailed
         expr: min without (instance, pod) (fairlead_operator_backup_drill_succeeded) == 0
         labels:

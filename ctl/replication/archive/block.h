@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "ctl/backup/key.h"
+#include "base/backup_key/key.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/store.h"
 #include "ctl/replication/stream/cluster.h"

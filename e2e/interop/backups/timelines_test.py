@@ -219,6 +219,21 @@ def test_a_restore_of_etcd_stops_a_follower_and_a_rollback(work):
     assert archive.restore("--to-rev=3")[0].get("key") == "discarded"
 
 
+def test_a_listing_has_the_highest_revision_of_a_timeline(work):
+    member, store = Member(work).start(), work / "store"
+    member.put("key", "first")
+    member.stop()
+    shutil.copytree(member.data, work / "behind")
+    member.start().put("key", "second")
+    member.ctl("snapshot", "save", f"--to={store}", "--name=prod")
+    member.stop()
+    shutil.rmtree(member.data)
+    shutil.move(work / "behind", member.data)
+    member.start().ctl("snapshot", "save", f"--to={store}", "--name=prod")
+    fairleadctl("snapshot", "list", store, f"--result-file={work}/listed")
+    assert [history["revision"] for history in json.loads((work / "listed").read_text())["histories"]] == [3]
+
+
 def test_a_line_of_timelines_ignores_what_its_restore_has_discarded(work):
     member, store = Member(work).start(), work / "store"
     for value in "first", "mistake":

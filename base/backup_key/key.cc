@@ -1,4 +1,4 @@
-#include "ctl/backup/key.h"
+#include "base/backup_key/key.h"
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
@@ -15,8 +15,6 @@
 
 #include "base/text.h"
 #include "base/url.h"
-#include "ctl/backup/checksum.h"
-#include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
 
@@ -41,9 +39,9 @@ static Result<Key> parse_one_key(std::string_view plain) {
     if (std::optional<std::string> bytes = decode_base64(plain, {.url = url, .padding = Base64::Padding::kOptional});
         bytes && bytes->size() == kKeyBytes)
       return Key{*bytes};
-  return failure(Reason::kInvalidArgument,
-                 "does not contain a valid key: expected 32 bytes, raw, in hex or in base64. Generate one with "
-                 "`openssl rand -hex 32`");
+  return invalid_argument(
+      "does not contain a valid key: expected 32 bytes, raw, in hex or in base64. Generate one with "
+      "`openssl rand -hex 32`");
 }
 
 Result<Key> parse_key(std::string_view text) {
@@ -55,8 +53,8 @@ Result<Key> parse_key(std::string_view text) {
     if (trimmed(lines[i]).empty()) continue;
     const Result<Key> earlier = parse_one_key(trimmed(lines[i]));
     if (!earlier.is_ok())
-      return failure(Reason::kInvalidArgument, "has an invalid key in line " + std::to_string(i + 1) +
-                                                   ": each line must have one key, in hex or in base64");
+      return invalid_argument("has an invalid key in line " + std::to_string(i + 1) +
+                              ": each line must have one key, in hex or in base64");
     key.earlier.push_back(earlier->bytes);
   }
   return key;
@@ -65,12 +63,12 @@ Result<Key> parse_key(std::string_view text) {
 Result<Key> read_key(const std::string& path) {
   constexpr size_t kFileBytesMax = 1 << 20;  // the limit of a Kubernetes Secret
   std::unique_ptr<FILE, int (*)(FILE*)> file(fopen(path.c_str(), "rb"), fclose);
-  if (!file) return failure(Reason::kInvalidArgument, std::string(io_error("open " + path, errno).message()));
+  if (!file) return invalid_argument(std::string(io_error("open " + path, errno).message()));
   std::string text(kFileBytesMax, '\0');
   text.resize(fread(text.data(), 1, text.size(), file.get()));
   if (ferror(file.get()) != 0) return invalid_argument(std::string(io_error("read " + path, errno).message()));
   Result<Key> key = parse_key(text);
-  return key.is_ok() ? key : failure(Reason::kInvalidArgument, path + " " + std::string(key.status().message()));
+  return key.is_ok() ? key : invalid_argument(path + " " + std::string(key.status().message()));
 }
 
 std::string derive_key(std::string_view key, std::string_view salt, std::string_view info) {

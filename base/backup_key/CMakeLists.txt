@@ -1,0 +1,1 @@
+fairlead_library(fairlead_backup_key COLD_SOURCES key.cc DEPS fairlead_base OpenSSL::Crypto)
