@@ -128,4 +128,5 @@ spec:
                   keys: {type: integer, format: int64, description: Number of keys found when the snapshot was restored.}
                   hash: {type: integer, format: int64, description: "Hash of the restored keys and values, as etcd's HashKV request computes it."}
                   timeline: {type: string, maxLength: 16, description: "ID of the timeline that the snapshot belongs to, if it records one."}
+                  keyID: {type: string, maxLength: 16, description: "Fingerprint of the encryption key, if the snapshot has one."}
                   skipped: {type: integer, format: int64, description: Number of newer backups that a restore skipped because they are damaged.}

@@ -86,6 +86,8 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.has_store = !c.spec.store.empty();
   out.store_id = plan::short_hash(c.spec.store + crd::text_of(c.spec.jobs));
   out.begins_with_restore = c.spec.begins_with_restore;
+  if (c.spec.begins_with_restore) out.bootstrap_id = "bootstrap-" + plan::short_hash(c.spec.restore_source);
+  out.has_bootstrap_source = !c.spec.restore_source.empty();
   out.restores_total_loss = c.spec.restores_total_loss;
   out.restores_earlier_data = c.spec.restore_if_exists || out.restores_total_loss;
   out.deletion_protection = c.spec.deletion_protection;

@@ -32,7 +32,7 @@ Advice advice_for(std::string_view reason) {
        "standby.md#when-a-cluster-is-created-again", "get flc/{cluster} -o yaml"},
       {" TwoPrimaries Diverged Drill NoStandby ", "standby.md#make-a-cluster-a-standby-again", "get flc -o wide"},
       {" CertificateExpiring CertificateExpired ", "standby.md#3-exchange-the-client-certificates", "get secrets"},
-      {" StoreUnreadable SourceLacksData ", "runbooks.md#earlier-data", "describe flc/{cluster}"},
+      {" StoreUnreadable SourceLacksData VolumesOutdated ", "runbooks.md#earlier-data", "describe flc/{cluster}"},
       {" NoSource NotEmpty SwitchoverPending ", "conditions.md#replication-and-archiving", "get flc,flo -o wide"},
       {" RestoreFailed ", "backup.md#the-worst-day", "describe flr -l fairlead.io/cluster={cluster}"},
       {" ActionRefused UnknownField ", "conditions.md#manual-intervention", "edit flc/{cluster}"},

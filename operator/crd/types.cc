@@ -125,6 +125,7 @@ void map_fields(Fields& f, ClusterSpec& s) {
   f.field("bootstrap", t.bootstrap, Emit::kAlways);
   f.field("bootstrap.restoreIfExists", s.restore_if_exists);
   s.begins_with_restore = f.input("bootstrap.mode") == "Restore";
+  f.opaque("bootstrap.restore.source", s.restore_source);
   f.quantity("storage.size", t.storage_size_bytes);
   f.field("storage.storageClassName", t.storage_class);
   f.choice("storage.reclaim", s.reclaim, std::array{"Delete", "Retain"});
@@ -233,6 +234,7 @@ static void map_fields(Fields& f, plan::StoreCheck& c) {
   f.hex_id("lostClusterID", c.lost_cluster.value);
   f.field("lost", c.lost);
   f.field("missing", c.missing);
+  f.field("ahead", c.ahead);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {

@@ -116,6 +116,7 @@ struct ClusterSpec {
   bool paused = false;
   std::string store;                 // spec.backup.store as canonical text
   bool begins_with_restore = false;  // Bootstrap mode Restore, which otherwise works like Static.
+  std::string restore_source;        // spec.bootstrap.restore.source as canonical text
   bool restore_if_exists = false;
   bool restores_total_loss = false;
   json jobs = json::object();  // pod settings for Jobs

@@ -149,6 +149,10 @@ void reconcile_agents(Round& r) {
   }
   for (const Task task : {Task::kFence, Task::kReplicate, Task::kArchive}) {
     if (!needs_agent(r.o, task) || find_agent(r.o, task) != nullptr) continue;
+    // An archiver would mark backups as abandoned that are ahead of the adopted volumes, before they are reported.
+    if (task == Task::kArchive && !r.journal.founding_uid.empty() && store_is_unchecked(r.cluster) &&
+        r.journal.store_check.attempts == 0)
+      continue;
     std::string others = r.cluster.uid;  // The name must differ from that of a pod on an unreachable node.
     for (const Agent& agent : r.o.agents) others += agent.pod.uid;
     CreateAgent create{child_name(r.cluster.name, task_name(task), others), task};

@@ -105,7 +105,9 @@ void await_first_restore(Round& r) {
     return r.write(std::move(next), "SpecCorrected", "applying the changed spec before creating the first member",
                    {rule::kSpecIsLatched});
   }
-  if (r.cluster.source == SourceKind::kCluster || std::ranges::any_of(r.o.restores, has_id)) check_store(r);
+  if (r.cluster.source == SourceKind::kCluster || may_repeat_bootstrap(r.cluster) ||
+      std::ranges::any_of(r.o.restores, has_id))
+    check_store(r);
   if (!r.acted() && (r.journal.restore || may_start_with_own_data(r))) {
     restore(r);
     if (!r.acted() && !r.journal.restore && required_restore(r).empty())

@@ -96,7 +96,7 @@ void begin_journal(Round& r) {
   if (replicas == 0) return r.block("", "ScaledToZero", "spec.replicas is 0, so no members are started", {}, false);
   if (r.cluster.spec.bootstrap.mode == BootstrapMode::kJoinExisting) return begin_takeover(r);
   const bool looks_for_data = r.cluster.restores_earlier_data && !r.cluster.begins_with_restore;
-  if (looks_for_data && resume_on_volumes(r)) return;
+  if ((looks_for_data || volumes_continue_bootstrap(r.o)) && resume_on_volumes(r)) return;
   Journal journal;
   journal.recorded = true;
   journal.token = r.cluster.name + (PLANTED(kOperatorTokenByName) ? "" : "-" + r.cluster.uid);

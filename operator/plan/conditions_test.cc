@@ -39,6 +39,26 @@ class Conditions : public testing::Test {
   Observed o_ = formed_observed(3);
 };
 
+TEST_F(Conditions, AdoptedVolumesThatAreBehindTheirBackupsAreReported) {
+  o_.cluster.has_store = o_.cluster.journal.store_check.pending = true;
+  o_.cluster.journal.founding_uid = "founder";
+  o_.replication = {.role = Role::kPrimary, .revision = 2, .ancestry = {{1}}};
+  o_.replication.timelines = {1};
+  o_.replication.records_ancestry = true;
+  Job& job = o_.jobs.emplace_back();
+  job.name = child_name(o_.cluster.name, task_name(Task::kList), o_.cluster.uid + "/0/");
+  job.task = Task::kList;
+  job.state.progress = Progress::kDone;
+  job.listed = true;
+  Snapshot& backup = job.histories.emplace_back();
+  backup.cluster_uid = "founder";
+  backup.timeline = 1;
+  backup.revision = 7;
+  write_journal();
+  o_.replication.revision = 100;  // Other writes have reused the revisions.
+  EXPECT_EQ(condition("EarlierData"), "True/VolumesOutdated");
+}
+
 TEST_F(Conditions, AFullStoreIsNotAvailableAndWarnsBefore) {
   o_.endpoints[1].space_used_percent = 80;
   EXPECT_EQ(condition("SpaceAvailable"), "False/SpaceLow");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/planted.h"
 #include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
@@ -75,6 +76,21 @@ bool resume_on_volumes(Round& r) {
   return !volumes.empty() || !released.empty();
 }
 
+bool volumes_continue_bootstrap(const Observed& o) {
+  if (o.cluster.ignores_earlier_data || PLANTED(kOperatorRestoresAgain)) return false;
+  const auto has_id = [&](const std::vector<std::string>& ids) {
+    return std::ranges::count(ids, o.cluster.bootstrap_id) != 0;
+  };
+  const auto continues = [&](const Volume* v) { return v->labels.voters > 0 && has_id(v->labels.restore_ids); };
+  return std::ranges::any_of(earlier_volumes(o), continues) ||
+         (!o.earlier.persistent_volume.empty() && has_id(o.earlier.restore_ids));
+}
+
+bool may_repeat_bootstrap(const Cluster& cluster) {
+  return cluster.has_bootstrap_source && cluster.journal.members.empty() && !cluster.ignores_earlier_data &&
+         !PLANTED(kOperatorRestoresAgain);
+}
+
 Truth had_earlier_data(const Observed& o) {
   if (!earlier_volumes(o).empty() || !o.earlier.persistent_volume.empty() || !o.earlier.backup.empty() ||
       !o.cluster.journal.store_check.found.cluster_uid.empty())
@@ -104,6 +120,13 @@ Condition earlier_data_condition(const Observed& o) {
     return {type, Truth::kTrue, "SourceLacksData",
             "the cluster has copied its source, but there are writes that the source lacks in " +
                 place_in_store(*backup) + ": restore them on the primary, or " + or_ignore};
+  if (const Snapshot& ahead = journal.store_check.ahead;
+      ahead.timeline != 0 && !journal.last_restore && !journal.seeded)
+    return {
+        type, Truth::kTrue, "VolumesOutdated",
+        "the cluster has started on volumes that lack writes that are in " + place_in_store(ahead) +
+            ": restore that backup. To keep the current data instead, save a new backup and restore it by its name, "
+            "because automatic restores would prefer the higher revision"};
   if (!began_empty(journal) || was_standby) return none;
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {

@@ -158,6 +158,7 @@ struct StoreCheck {
   Snapshot lost;  // the newest data of that cluster
   // A backup with writes that the source lacked. Later backups name it, so that a recreated cluster still reports it.
   Snapshot missing;
+  Snapshot ahead;  // a backup of this cluster with writes that its adopted volumes lacked
 
   bool operator==(const StoreCheck&) const = default;
 };
@@ -218,6 +219,9 @@ struct Cluster {
   Reclaim reclaim = Reclaim::kDelete;
   bool has_store = false;  // for backups
   bool begins_with_restore = false;
+  // That restore is recorded under this ID, so that an unchanged manifest does not discard the writes that followed it.
+  std::string bootstrap_id;
+  bool has_bootstrap_source = false;  // It does not use the newest data in the cluster's store.
   bool restores_total_loss = false;
   bool restores_earlier_data = false;  // spec.bootstrap.restoreIfExists, or implied
   bool ignores_earlier_data = false;   // by an annotation

@@ -69,6 +69,7 @@ class Restorer {
         !r_.cluster.ignores_earlier_data)
       return waiting("CheckingStore", "checking in the backup store whether this ID has already completed" +
                                           (store_error(r_.o).empty() ? "" : ": " + store_error(r_.o)));
+    if (std::optional<TaskState> wait = check_bootstrap_is_new()) return *wait;
     if (std::optional<TaskState> no = obstacle()) return *no;
     if (!restore_) return begin();
     if (!restore_->member.bound()) return make_volume();
@@ -237,6 +238,27 @@ class Restorer {
                    backup->message + "; set safetyBackup: false to restore without a safety backup");
   }
 
+  std::optional<TaskState> check_bootstrap_is_new() {
+    if (!q_.automatic || restore_ || !may_repeat_bootstrap(r_.cluster)) return std::nullopt;
+    const std::string or_ignore = "set the annotation fairlead.io/ignore-earlier-data=true";
+    if (store_is_unchecked(r_.cluster)) {
+      const std::string error = store_error(r_.o);
+      if (!error.empty())
+        r_.block("", "StoreUnreadable",
+                 "cannot check the backup store for newer data: " + error + ". Correct the store, or " + or_ignore,
+                 {rule::kEarlierDataIsReported}, true);
+      return waiting("CheckingStore", "checking whether the backup store has newer data than this source");
+    }
+    if (std::ranges::count(r_.journal.restore_ids, r_.cluster.bootstrap_id) == 0) return std::nullopt;
+    const std::string text =
+        "an earlier cluster began with spec.bootstrap.restore.source, and has saved newer backups since. To restore "
+        "the "
+        "newest one, remove that field. To restore the same source again, " +
+        or_ignore;
+    r_.block("", "EarlierDataUnusable", text, {rule::kEarlierDataIsReported}, true);
+    return waiting("EarlierDataUnusable", text);
+  }
+
   std::string token() const {
     return r_.cluster.name + "-" + founding_uid(r_.cluster) + "-" + restore_->member.volume_uid;
   }
@@ -247,7 +269,7 @@ class Restorer {
     next.operation = Operation{OperationKind::kRestore, restore_->member.name, "Restored", 0, ""};
     next.restore.reset();
     close_gate_for_own_data(r_.o, next);
-    add_restore_ids(next, {q_.id});
+    add_restore_ids(next, {q_.automatic && r_.journal.members.empty() ? r_.cluster.bootstrap_id : "", q_.id});
     // If the cluster is lost before it has reported its own timeline, this point is restored again.
     next.ancestry =
         snapshot_->timeline != 0 ? hex(snapshot_->timeline) + ":" + std::to_string(snapshot_->revision) : "";

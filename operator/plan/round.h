@@ -91,6 +91,10 @@ void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confir
 
 // earlier_data.cc: restarting the members of an earlier cluster on their retained volumes
 bool resume_on_volumes(Round& r);  // true if volumes of an earlier cluster exist
+// Returns whether an earlier cluster began with the restore in this spec.bootstrap, and has left volumes.
+bool volumes_continue_bootstrap(const Observed& o);
+// Returns whether the first restore must check that the store has no later backups of a cluster that began with it.
+bool may_repeat_bootstrap(const Cluster& cluster);
 
 // volumes.cc: labels of claims, and the reclaim policy of their PersistentVolumes
 void reconcile_volume_labels(Round& r);

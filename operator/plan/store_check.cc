@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -28,6 +29,13 @@ void record_error(Round& r, const std::string& error) {
   record_check(r, std::move(next), "the backup store cannot be read");
 }
 
+// A backup of an ancestor timeline may have writes that a restore has discarded on purpose.
+bool is_ahead_of_primary(const ReplicationState& state, const Snapshot& backup) {
+  const bool of_ancestor =
+      backup.timeline != state.timeline() && std::ranges::count(state.ancestry, backup.timeline, &Branch::id) != 0;
+  return state.role == Role::kPrimary && !of_ancestor && lacks_writes_of(state, backup);
+}
+
 void record_listing(Round& r, const Job& job) {
   Journal next = r.journal;
   StoreCheck& check = next.store_check;
@@ -35,13 +43,14 @@ void record_listing(Round& r, const Job& job) {
   check.error.clear();
   check.generation = check.retry_ms = 0;
   const auto is_earlier = [&](const Snapshot& s) { return s.cluster_uid != founding_uid(r.cluster); };
+  const auto own = std::ranges::find_if_not(job.histories, is_earlier);
   if (check.lost_cluster) {
-    const auto own = std::ranges::find_if_not(job.histories, is_earlier);
     if (own != job.histories.end()) check.lost = *own;
     return record_check(r, std::move(next), "looked for the newest backup of the lost data");
   }
   if (const auto newest = std::ranges::find_if(job.histories, is_earlier); newest != job.histories.end())
     check.found = *newest;
+  if (own != job.histories.end() && is_ahead_of_primary(r.o.replication, *own)) check.ahead = *own;
   if (continues_earlier_data(r.cluster)) {
     add_restore_ids(next, job.restore_ids);
     check.missing = job.missing;

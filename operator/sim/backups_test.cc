@@ -172,6 +172,35 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   EXPECT_EQ(served().origin, origin);
 }
 
+TEST_F(Backups, AnUnchangedBootstrapRestoreDoesNotDiscardLaterWrites) {
+  back_up(w);
+  Json spec = get(kClusters, "demo")["spec"];
+  spec["bootstrap"] = {
+      {"mode", "Restore"},
+      {"restore", {{"source", {{"backup", string_at(*w.server.all(kBackups).at(0), {"metadata", "name"})}}}}}};
+  const auto recreate = [&] {
+    w.user(kube::Verb::kDelete, kClusters, {});
+    settle();
+    create(w, kClusters, "demo", spec.dump());
+    settle();
+  };
+  recreate();
+  ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
+
+  spec["storage"]["reclaim"] = "Retain";
+  recreate();
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/EarlierDataUnusable");
+  change(w, kClusters, "demo", R"({"bootstrap": {"restore": null}})");
+  settle();
+  ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
+
+  const std::string member = w.member(0);
+  spec = get(kClusters, "demo")["spec"];
+  recreate();
+  ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.member(0), member);
+}
+
 TEST_F(Backups, AnEmptyBackupDoesNotReplaceDataByDefault) {
   back_up(w);
   w.jobs.stored.at(location("b")).contents = {0, 1, "", ""};

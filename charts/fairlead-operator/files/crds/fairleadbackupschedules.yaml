@@ -138,6 +138,7 @@ spec:
               nextScheduleTime: {type: string, format: date-time, description: Scheduled time of the next backup.}
               lastSuccessfulTime: {type: string, format: date-time, description: Time of the newest valid backup. A backup that failed its restore drill does not count.}
               runs: {type: integer, format: int64, description: Number of backups started.}
+              backupsWithoutKey: {type: integer, format: int64, description: Number of backups whose encryption key is no longer in the Secret.}
               lastDrill:
                 description: Result of the most recent restore drill (a test restore of a backup into a temporary directory).
                 type: object

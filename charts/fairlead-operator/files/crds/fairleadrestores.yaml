@@ -153,4 +153,5 @@ spec:
                   keys: {type: integer, format: int64}
                   hash: {type: integer, format: int64}
                   timeline: {type: string, maxLength: 16}
+                  keyID: {type: string, maxLength: 16}
                   skipped: {type: integer, format: int64}
