@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 
 import pytest
-from harness import ROOT, TIMEOUT, CallError, Json, is_alive, programs, request, wait_for
+from harness import ROOT, TIMEOUT, CallError, Json, Process, is_alive, programs, request, wait_for
 from local_mode import LocalMode, process_of
 
 USER = os.getuid() or 65534
@@ -221,6 +221,20 @@ def test_startup_errors_name_the_cause(local, tree):
         )
         assert run.returncode != 0 and why in run.stderr, (words, run.stderr)
     assert sorted(path.name for path in work.iterdir()) == ["large.yaml", "typo.yaml"]
+
+
+def test_the_browser_gets_the_consoles_url_in_a_private_file(local, work):
+    local.text("POST", CLUSTERS, cluster("demo", replicas=1))
+    healthy(local)
+    opener, opened = work / "xdg-open", work / "opened"
+    opener.write_text(f'#!/bin/sh\necho "$1" >{opened}\n')
+    opener.chmod(0o755)
+    command = [programs.BIN / "kubectl-fairlead", "ui", "demo", f"--kubeconfig={local.kubeconfig}"]
+    plugin = Process(work / "ui.log", *command, env={"DISPLAY": ":0", "PATH": f"{work}:{os.defpath}"}).spawn()
+    url = plugin.wait_for_log("^http://")
+    page = pathlib.Path(wait_for("the browser", lambda: opened.read_text().strip()))
+    assert url in page.read_text() and page.stat().st_mode & 0o777 == 0o600
+    assert plugin.stop() == 0 and not page.exists()
 
 
 def test_the_demo(tree):

@@ -1,6 +1,11 @@
 // The ui command. It runs `kubectl port-forward` to one member, and to the next one when that fails.
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <csignal>
+#include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <mutex>
 #include <thread>
@@ -99,9 +104,19 @@ Status forward_port(const Target& target, const ConnectionOptions& o, size_t att
   return unavailable("kubectl port-forward to " + pod + ": " + std::string(ended.is_ok() ? "ended" : ended.message()));
 }
 
-void open_browser(const std::string& url) {
-  if (std::getenv("DISPLAY") == nullptr && std::getenv("WAYLAND_DISPLAY") == nullptr) return;
-  std::ignore = kube::output_of({.command = {"sh", "-c", "xdg-open \"$0\" >/dev/null 2>&1 &", url}});
+// Other users can read command lines, so the browser gets a private file that redirects to the URL. Returns its path.
+std::string open_browser(const std::string& url) {
+  if (std::getenv("DISPLAY") == nullptr && std::getenv("WAYLAND_DISPLAY") == nullptr) return "";
+  constexpr std::string_view kSuffix = ".html";
+  std::error_code ignored;
+  std::string path = std::filesystem::temp_directory_path(ignored) / ("fairlead-ui-XXXXXX" + std::string(kSuffix));
+  const int fd = mkostemps(path.data(), kSuffix.size(), O_CLOEXEC);
+  if (fd < 0) return "";
+  const std::string page = "<!doctype html><meta http-equiv=refresh content='0;url=" + url + "'>\n";
+  if (write(fd, page.data(), page.size()) == static_cast<ssize_t>(page.size()))
+    std::ignore = kube::output_of({.command = {"sh", "-c", "xdg-open \"$0\" >/dev/null 2>&1 &", path}});
+  close(fd);
+  return path;
 }
 
 }  // namespace
@@ -120,11 +135,12 @@ Result<Exit> ui(const Target& target, const Options& options) {
   for (const int number : {SIGINT, SIGTERM, SIGHUP}) std::signal(number, [](int) { interrupted = true; });
   std::signal(SIGPIPE, SIG_IGN);
   bool announced = false;
+  std::string redirect_file;
   for (size_t attempt = 0; !interrupted; ++attempt) {
     Status ended = forward_port(target, options.connection, attempt, [&] {
       if (std::exchange(announced, true)) return;
       std::cout << url << std::endl;
-      if (options.ui.open) open_browser(url);
+      if (options.ui.open) redirect_file = open_browser(url);
     });
     set_forwarded_address("");
     if (interrupted) break;
@@ -133,6 +149,7 @@ Result<Exit> ui(const Target& target, const Options& options) {
     std::cerr << "warning: " << ended.message() << "; reconnecting\n";
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
+  if (!redirect_file.empty()) unlink(redirect_file.c_str());
   std::_Exit(0);  // The proxy's threads must not see static objects being destroyed.
 }
 
