@@ -25,6 +25,16 @@ std::string_view section_profile(std::string_view line, bool in_config) {
   return name.starts_with('"') || name.starts_with('\'') ? name.substr(1, name.size() - 2) : name;
 }
 
+// Removes a comment that follows white space, and quotes around the value. Neither can be part of a key or a name.
+std::string_view plain_value(std::string_view value) {
+  for (size_t i = 1; i < value.size(); ++i)
+    if ((value[i] == '#' || value[i] == ';') && (value[i - 1] == ' ' || value[i - 1] == '\t'))
+      value = value.substr(0, i);
+  value = trimmed(value);
+  const bool is_quoted = value.size() >= 2 && (value[0] == '"' || value[0] == '\'') && value.back() == value[0];
+  return is_quoted ? value.substr(1, value.size() - 2) : value;
+}
+
 // Returns whether the file has the profile.
 Result<bool> merge_profile(std::string path, bool is_config, Profile& profile) {
   if (path.starts_with("~/")) path.replace(0, 1, env_value({"HOME"}));
@@ -49,7 +59,10 @@ Result<bool> merge_profile(std::string path, bool is_config, Profile& profile) {
       return invalid_argument(path + ": profile " + profile.name + " has a line that is not NAME = VALUE");
     const std::string key = lower_case(trimmed(line.substr(0, separator)));
     if (indent <= parent_indent) parent.clear();
-    if (const std::string_view value = trimmed(line.substr(separator + 1)); !value.empty()) {
+    const std::string_view rest = line.substr(separator + 1);
+    // A command has its own rules for quotes.
+    if (const std::string_view value = key == "credential_process" ? trimmed(rest) : plain_value(rest);
+        !value.empty()) {
       profile.settings[parent + key] = value;
     } else if (parent.empty()) {
       parent = key + ".";

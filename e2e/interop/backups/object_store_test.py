@@ -116,6 +116,7 @@ def test_profiles(work):
             f"[profile {name}]\n{common}{text}\n"
             for name, text in {
                 "keys": lines,
+                "quoted": "aws_access_key_id = \"{AccessKeyId}\" # old\naws_secret_access_key = '{SecretAccessKey}'".format(**keys(bucket)),
                 "process": f'credential_process = cat "{output}"',
                 "broken": "credential_process = false",
                 "half": "aws_access_key_id = a",
@@ -125,7 +126,7 @@ def test_profiles(work):
         ),
     )
     env = {"HOME": work}
-    for profile in ("", "keys", "process"):
+    for profile in ("", "keys", "quoted", "process"):
         listing({**env, "AWS_PROFILE": profile})
     for profile, text in {"typo": "'typo' is neither", "broken": "failed", "half": "missing", "loop": "a loop", "sso": "SSO"}.items():
         assert_error(listing(without_keys(bucket.env, work, AWS_PROFILE=profile), code=None), text)
