@@ -65,6 +65,9 @@ enum class PlantedBug : uint8_t {
   kMinorityDeposesLeader,  // a follower grants an early vote without evidence of its own that the leader is gone
   kFailoverUnlimited,      // early elections are not rate limited
   kLeaseNotExtended,       // a new leader does not extend leases for the time that its predecessor may still renew them
+  kSlowLeaderStays,        // a leader that applies slowly does not hand over
+  kSlowLeaderUnbounded,    // a leader that applies slowly accepts proposals without a limit
+  kRenewalNotAwaited,      // a lease expires although its renewal waits for the leader to apply
 
   // Replication between clusters.
   kRoleNotCheckedAtApply,      // a standby or a demoted cluster applies clients' writes
@@ -218,6 +221,9 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kMinorityDeposesLeader, "minority_deposes_leader"},
     {PlantedBug::kFailoverUnlimited, "failover_unlimited"},
     {PlantedBug::kLeaseNotExtended, "lease_not_extended"},
+    {PlantedBug::kSlowLeaderStays, "slow_leader_stays"},
+    {PlantedBug::kSlowLeaderUnbounded, "slow_leader_unbounded"},
+    {PlantedBug::kRenewalNotAwaited, "renewal_not_awaited"},
     {PlantedBug::kRoleNotCheckedAtApply, "role_not_checked_at_apply"},
     {PlantedBug::kStandbyServesLinearizable, "standby_serves_linearizable"},
     {PlantedBug::kDemotedRenews, "demoted_renews"},

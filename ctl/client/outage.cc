@@ -47,7 +47,10 @@ std::string diagnose_closed_connection(const ClientOptions& options, const std::
   Result<std::unique_ptr<Wire>> wire = Wire::open(configured, tls, until);
   if (!wire.is_ok()) return "";
   if (!(*wire)->verify().empty())
-    return "cannot verify the server's certificate: " + (*wire)->verify() + "; pass its CA with --cacert";
+    return "cannot verify the server's certificate: " + (*wire)->verify() +
+           ((*wire)->verify() == (*wire)->wrong_name()
+                ? "; use a name of the certificate in --endpoints, or add this one to the certificate"
+                : "; pass its CA with --cacert");
   return tls.cert.empty()
              ? "the server closed the connection: it may require a client certificate (--cert and --key)"
              : "the server closed the connection: it may have rejected the client certificate; check its log";

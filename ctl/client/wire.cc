@@ -14,6 +14,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/text.h"
 #include "base/x509/x509.h"
 
 namespace fairlead::ctl {
@@ -39,14 +40,25 @@ Certificate describe(X509* x) {
           x509::unix_seconds(X509_get0_notAfter(x)), X509_check_ca(x) == 1};
 }
 
-// What is wrong with what the server showed, for the name that was asked for.
-std::string judge(SSL* ssl, const std::string& name) {
-  if (long result = SSL_get_verify_result(ssl); result != X509_V_OK) return X509_verify_cert_error_string(result);
-  X509* leaf = SSL_get0_peer_certificate(ssl);
-  if (!leaf) return "the server presented no certificate";
-  int fits = x509::is_ip_address(name) ? X509_check_ip_asc(leaf, name.c_str(), 0)
-                                       : X509_check_host(leaf, name.c_str(), name.size(), 0, nullptr);
-  return fits == 1 ? "" : "it is not valid for " + name;
+std::string alternative_names(const X509* leaf) {
+  constexpr int kNamesShownMax = 6;
+  auto* names = static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(leaf, NID_subject_alt_name, nullptr, nullptr));
+  STACK_OF(CONF_VALUE)* values = names == nullptr ? nullptr : i2v_GENERAL_NAMES(nullptr, names, nullptr);
+  std::string text;
+  for (int i = 0; i < std::min(sk_CONF_VALUE_num(values), kNamesShownMax); ++i)
+    if (const char* name = sk_CONF_VALUE_value(values, i)->value) text += (text.empty() ? "" : ", ") + go_quote(name);
+  if (sk_CONF_VALUE_num(values) > kNamesShownMax) text += " and others";
+  sk_CONF_VALUE_pop_free(values, X509V3_conf_free);
+  GENERAL_NAMES_free(names);
+  return text;
+}
+
+std::string check_name(X509* leaf, const std::string& name) {
+  const int fits = x509::is_ip_address(name) ? X509_check_ip_asc(leaf, name.c_str(), 0)
+                                             : X509_check_host(leaf, name.c_str(), name.size(), 0, nullptr);
+  if (fits == 1) return "";
+  const std::string names = alternative_names(leaf);
+  return "it is not valid for " + name + (names.empty() ? "" : ", only for " + names);
 }
 
 }  // namespace
@@ -170,8 +182,11 @@ Status Wire::shake_hands(const Address& address, const TlsOptions& tls) {
   // Also of a handshake that failed because the server wants a certificate of ours: it has shown its own by then.
   STACK_OF(X509)* chain = SSL_get_peer_cert_chain(ssl_.get());
   for (int i = 0; i < sk_X509_num(chain); ++i) certificates_.push_back(describe(sk_X509_value(chain, i)));
-  if (!certificates_.empty() && !tls.skip_verify) verify_ = judge(ssl_.get(), name);
-  return certificates_.empty() ? status : Status();
+  if (certificates_.empty()) return status;
+  wrong_name_ = check_name(sk_X509_value(chain, 0), name);
+  const long result = SSL_get_verify_result(ssl_.get());
+  if (!tls.skip_verify) verify_ = result == X509_V_OK ? wrong_name_ : X509_verify_cert_error_string(result);
+  return {};
 }
 
 Result<std::unique_ptr<Wire>> Wire::open(const Address& address, const TlsOptions& tls, Clock::time_point until) {

@@ -36,6 +36,8 @@ class Wire {
 
   const std::vector<Certificate>& certificates() const { return certificates_; }  // leaf first
   const std::string& verify() const { return verify_; }
+  // Says that the certificate is for other names, whoever has signed it; "" if it is valid for the server's name.
+  const std::string& wrong_name() const { return wrong_name_; }
 
   // Returns whether the response to an unencrypted GET /version has status 200.
   bool serves_plain_http();
@@ -53,6 +55,7 @@ class Wire {
   Clock::time_point until_;
   std::vector<Certificate> certificates_;
   std::string verify_;
+  std::string wrong_name_;
 };
 
 }  // namespace fairlead::ctl

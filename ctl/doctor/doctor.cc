@@ -10,6 +10,7 @@
 #include <cstring>
 #include <thread>
 
+#include "base/text.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
@@ -67,6 +68,7 @@ SeenCertificate look_at(const std::string& where, const std::string& url, const 
   }
   seen.chain = (*wire)->certificates();
   seen.verify = (*wire)->verify();
+  seen.wrong_name = (*wire)->wrong_name();
   return seen;
 }
 
@@ -101,6 +103,38 @@ std::vector<SeenCertificate> see_certificates(const Survey& survey, const TlsOpt
   return seen;
 }
 
+// A member opens its client port only after it has joined a quorum, so a wrong peer certificate looks like a dead member.
+void check_peer_port(const MemberView& member, const std::string& peer_url, TlsOptions tls, Findings& out) {
+  tls.server_name.clear();
+  const SeenCertificate seen = look_at(member.name(), peer_url, tls);
+  if (seen.chain.empty()) return;
+  if (!seen.wrong_name.empty())
+    out.push_back({"peers", Level::kFail, member.name(),
+                   "runs, but has the wrong peer certificate for " + peer_url + ": " + seen.wrong_name,
+                   "the other members reject it if they connect by that name: issue a certificate for the host of its peer URL"});
+  else if (!member.answers)
+    out.push_back({"peers", Level::kFail, member.name(), "answers at " + peer_url + ", but serves no clients",
+                   "it has probably not joined a quorum; the members' logs say if they reject its certificate (" +
+                       seen.chain.front().subject + "), for example because of --peer-cert-allowed-cn or --peer-cert-allowed-hostname"});
+}
+
+Findings check_peer_ports(const Survey& survey, const TlsOptions& tls) {
+  Findings out;
+  for (const MemberView& v : survey.members)
+    for (const std::string& url : v.member.peerurls())
+      if (url.starts_with("https://") && (!v.answers || v.status.leader() == 0)) check_peer_port(v, url, tls, out);
+  if (survey.have_list) return out;
+  // Without a list of members, only the convention is known: the peer port follows the client port.
+  for (const MemberView& v : survey.strangers) {
+    Address peer = parse_address(v.endpoint, false);
+    const auto port = parse_integer<uint16_t>(peer.port);
+    if (v.answers || !port || lower_case(v.error).find("connection refused") == std::string::npos) continue;
+    peer.port = std::to_string(*port + 1);
+    check_peer_port(v, "https://" + peer.text(), tls, out);
+  }
+  return out;
+}
+
 void doctor(Context& c) {
   Format format = screen_format(c);
   ClientOptions options = client_options(c);
@@ -108,7 +142,7 @@ void doctor(Context& c) {
   std::string token;
   Survey before = take_survey(options, survey_options(c), token);
   auto begin = Steady::now();
-  Findings more;
+  Findings more = check_peer_ports(before, options.tls);
   if (std::string folder = c.text("data-dir"); !folder.empty()) more.push_back(judge_disk(probe_disk(folder), limits));
   auto seen = see_certificates(before, options.tls);
   std::this_thread::sleep_until(begin + std::chrono::nanoseconds(c.nanos("sample")));

@@ -1,4 +1,5 @@
 // The usage command: key counts, sizes and write rates by prefix.
+#include <algorithm>
 #include <cmath>
 #include <cstdio>
 
@@ -25,6 +26,8 @@ UsageRequest usage_request(Context& c) {
   UsageRequest request;
   if (!c.args().empty()) request.set_prefix(c.args()[0]);
   request.set_limit(static_cast<uint32_t>(c.number("limit")));
+  if (c.text("separator").size() != 1) fail(kExitBadArgs, "--separator must be one ASCII character");
+  request.set_separator(c.text("separator"));
   request.set_order(order->second);
   return request;
 }
@@ -38,10 +41,13 @@ void print_usage_json(const UsageResponse& response) {
   const auto figures = [&](const KeyGroup& group) -> nlohmann::ordered_json {
     return {{"keys", group.keys()},
             {"bytes", group.bytes()},
+            {"history_bytes", group.history_bytes()},
             {"revisions", group.revisions()},
             {"writesPerSecond", write_rate(group, response)}};
   };
-  nlohmann::ordered_json out = {{"total", figures(response.total())}, {"groups", nlohmann::ordered_json::array()}};
+  nlohmann::ordered_json out = {{"revision", response.revision()},
+                                {"total", figures(response.total())},
+                                {"groups", nlohmann::ordered_json::array()}};
   for (const KeyGroup& group : response.groups()) {
     out["groups"].push_back({{"key", base64(group.key())}, {"prefix", group.folder()}});
     out["groups"].back().update(figures(group));
@@ -53,7 +59,8 @@ void print_usage_table(const UsageResponse& response, bool as_hex) {
   std::vector<std::vector<std::string>> rows;
   const auto add = [&](const KeyGroup& group, const std::string& name) {
     rows.push_back({format_bytes(group.bytes()), std::to_string(group.keys()), std::to_string(group.revisions()),
-                    response.seconds() == 0 ? "-" : write_rate(group, response).dump(), name});
+                    response.seconds() == 0 ? "-" : write_rate(group, response).dump(),
+                    format_bytes(group.history_bytes()), name});
   };
   uint64_t listed = 0;
   for (const KeyGroup& group : response.groups()) {
@@ -61,7 +68,12 @@ void print_usage_table(const UsageResponse& response, bool as_hex) {
     listed += group.revisions();
   }
   add(response.total(), listed < response.total().revisions() ? "total, including rows beyond --limit" : "total");
-  fputs(columns({"SIZE", "KEYS", "REVISIONS", "WRITES/S", "PREFIX OR KEY"}, rows).c_str(), stdout);
+  fputs(columns({"SIZE", "KEYS", "REVISIONS", "WRITES/S", "HISTORY", "PREFIX OR KEY"}, rows).c_str(), stdout);
+  constexpr uint64_t kHistoryNotedMin = 1 << 20;
+  if (response.total().history_bytes() < std::max(kHistoryNotedMin, response.total().bytes() / 4)) return;
+  fflush(stdout);
+  fprintf(stderr, "\nTo free about %s, drop the history of all keys: fairleadctl compaction %s\n",
+          format_bytes(response.total().history_bytes()).c_str(), std::to_string(response.revision()).c_str());
 }
 
 void show_usage(Context& c) {
@@ -83,9 +95,11 @@ void show_usage(Context& c) {
 void add_usage_verb(Command& root) {
   root.add("usage [prefix]", "Shows the size, key count and write rate by prefix", show_usage)
       .describe(
-          "Groups the keys below the prefix by their next '/', and lists the largest groups. Sizes are those of the "
+          "Groups the keys below the prefix by their next separator, and lists the largest groups. SIZE covers the "
           "keys "
-          "and their current values. Only keys that you may read are counted.")
+          "and their current values, and HISTORY their older revisions. The quota and the order count both. Only keys "
+          "that you may read are counted.")
+      .flag(Kind::kString, "separator", "/", "the character that ends a group's prefix")
       .flag(Kind::kInt, "limit", "20", "maximum number of rows")
       .flag(Kind::kString, "sort-by", "size", "size, keys or writes");
 }

@@ -1,9 +1,13 @@
 """Tests three members with mutual TLS through fairleadctl and HTTPS."""
 
 import concurrent.futures
+import contextlib
 import dataclasses
+import http.client
+import json
 import secrets
 import shutil
+import socket
 import ssl
 import threading
 
@@ -112,6 +116,29 @@ def test_failover_needs_no_timeout_and_fails_no_request(work, pki, size):
     for future in clients:
         future.result()
     assert sum(member.metrics()["fairlead_failover_elections_total"] for member in followers) > size // 2
+
+
+def test_leaders_that_stop_one_after_the_other_hand_over(work):
+    cluster = Cluster(work, 5, flags=["--election-timeout=50000"]).start()
+    for _ in range(2):
+        leader = cluster.leader()
+        leader.stop()
+        assert "transferring leadership before shutdown" in leader.log()
+    assert sum(member.metrics()["fairlead_failover_elections_total"] for member in cluster.running()) == 0
+
+
+def test_idle_connections_leave_descriptors_for_the_data(work):
+    member = Member(work, prefix=["prlimit", "--nofile=256"], flags=["--fairlead-checkpoint-tail=1MiB"]).start()
+    writer = http.client.HTTPConnection(member.address, timeout=TIMEOUT)
+    writer.connect()
+    with contextlib.ExitStack() as stack:
+        for _ in range(300):
+            stack.enter_context(socket.create_connection(("127.0.0.1", member.port)))
+        member.wait_for_log("file descriptors are reserved")
+        for _ in range(40):
+            writer.request("POST", "/v3/kv/put", json.dumps({"key": b64("key"), "value": b64(bytes(500_000))}))
+            assert b"revision" in writer.getresponse().read()
+    member.ready()
 
 
 def test_a_watch_delivers_each_event_once_across_a_failover(cluster):

@@ -1,5 +1,6 @@
 #include "server/api/access.h"
 
+#include <algorithm>
 #include <unordered_map>
 
 #include "server/mvcc/errors.h"
@@ -28,10 +29,12 @@ const std::unordered_map<std::string_view, Access>& table() {
       {"/fairleadpb.Browse/History", kKeys},
       {"/fairleadpb.Browse/Usage", kKeys},
       {"/fairleadpb.Browse/Leases", kKeys},
-      {"/fairleadpb.Diagnostics/Session", kAnyUser},
-      {"/fairleadpb.Diagnostics/Overview", kAnyUser},
-      {"/fairleadpb.Diagnostics/Samples", kAnyUser},
+      {"/fairleadpb.Diagnostics/Session", kDiagnosis},
+      {"/fairleadpb.Diagnostics/Overview", kDiagnosis},
+      {"/fairleadpb.Diagnostics/Samples", kDiagnosis},
       {"/fairleadpb.Diagnostics/Activity", kAdmin},
+      {"/fairleadpb.Diagnostics/SignIn", kOpen},
+      {"/fairleadpb.Diagnostics/SignOut", kOpen},
       {"/fairleadpb.KV/Put", kAdmin},  // it drops history, as Compact does
       {"/fairleadpb.Cluster/ReplaceMember", kAdmin},
       {"/fairleadpb.Cluster/Endpoints", kOpen},
@@ -87,7 +90,51 @@ const std::unordered_map<std::string_view, Access>& table() {
   return classes;
 }
 
+struct HttpRoute {
+  std::string_view path;  // A final * matches anything.
+  HttpAccess access;
+  int ports;
+};
+// e2e/cluster/http_access_test.py tries each of these as an anonymous visitor of a reverse proxy.
+constexpr HttpRoute kHttpRoutes[] = {
+    {"/v3/*", HttpAccess::kGateway, kClientPort},
+    {"/v3beta/*", HttpAccess::kGateway, kClientPort},
+    {"/v2/*", HttpAccess::kV2, kClientPort},
+    {"/ui/api/*", HttpAccess::kConsole, kClientPort},
+    {"/ui/*", HttpAccess::kPublic, kClientPort},
+    {"/ui", HttpAccess::kPublic, kClientPort},
+    {"/", HttpAccess::kDiscovery, kClientPort},
+    {"/new", HttpAccess::kDiscovery, kClientPort},
+    {"/health", HttpAccess::kPublic, kClientPort | kMetricsPort},
+    {"/livez*", HttpAccess::kPublic, kClientPort | kMetricsPort},
+    {"/readyz*", HttpAccess::kPublic, kClientPort | kMetricsPort},
+    {"/metrics", HttpAccess::kPublic, kClientPort | kMetricsPort},
+    {"/version", HttpAccess::kPublic, kClientPort | kMetricsPort | kPeerPort},
+    {"/config/local/log", HttpAccess::kAdmin, kClientPort | kMetricsPort},
+    {"/debug/requests", HttpAccess::kAdmin, kClientPort | kMetricsPort},
+    {"/debug/vars", HttpAccess::kPublic, kClientPort},
+    {"/debug/pprof*", HttpAccess::kPublic, kClientPort},
+    {"/downgrade/enabled", HttpAccess::kPublic, kPeerPort},
+    {"/members", HttpAccess::kPublic, kPeerPort},
+    {"/members/hashkv", HttpAccess::kPublic, kPeerPort},
+    {"/members/promote/*", HttpAccess::kAdmin, kPeerPort},
+};
+
 }  // namespace
+
+std::optional<HttpAccess> http_access_of(std::string_view path, HttpPort port) {
+  for (const HttpRoute& route : kHttpRoutes) {
+    const bool matches =
+        route.path.ends_with('*') ? path.starts_with(route.path.substr(0, route.path.size() - 1)) : path == route.path;
+    if (matches && (route.ports & port) != 0) return route.access;
+  }
+  if (port != kClientPort) return std::nullopt;
+  constexpr size_t kDiscoveryTokenDigits = 32;
+  if (std::min(path.find_first_not_of("0123456789abcdef", 1), path.size()) == 1 + kDiscoveryTokenDigits)
+    return HttpAccess::kDiscovery;
+  // The v2 API redirects a path such as //v2/keys.
+  return path.find("v2/") != std::string_view::npos ? std::optional(HttpAccess::kV2) : std::nullopt;
+}
 
 const Access* access_of(std::string_view path) {
   auto it = table().find(path);
@@ -125,15 +172,26 @@ void AccessControl::with_caller(const net::CallRef& call, std::function<void(con
   });
 }
 
-void AccessControl::with_http_admin(const net::HttpRequest& request, std::string common_name,
-                                    std::function<void(const Status&)> use) {
+std::string_view AccessControl::certificate_user(const net::HttpRequest& request) const {
+  for (const std::string_view name : {"via", "forwarded", "x-forwarded-for", "x-real-ip"})
+    if (!request.header(name).empty()) return {};
+  return certificate_sign_in_ ? std::string_view(request.peer_common_name) : std::string_view();
+}
+
+void AccessControl::sign_out(const net::ServerCall& call) {
+  node_.users().tokens().drop(Identities::token_of(call));
+  local_logins_.drop(Identities::token_of(call));
+}
+
+void AccessControl::with_http_admin(const net::HttpRequest& request, std::function<void(const Status&)> use) {
   if (!node_.state().auth().enabled()) return use(Status());
   std::string token(Identities::without_bearer(request.header("authorization")));
-  auto check = [this, token, common_name = std::move(common_name)]() -> Status {
+  auto check = [this, token, common_name = std::string(certificate_user(request))]() -> Status {
     ASSIGN_OR_RETURN(state::Caller who, identities_.resolve(token, common_name));
     return node_.state().check_admin(who);
   };
-  if (check().is_ok()) return use(Status());
+  // Catching up with the cluster cannot help a caller who has shown nothing.
+  if (const Status status = check(); status.is_ok() || status == mvcc::err_user_empty()) return use(status);
   identities_.learn(token,
                     [check, use = std::move(use)](const Status& learned) { use(learned.is_ok() ? check() : learned); });
 }
@@ -151,9 +209,20 @@ Status AccessControl::authorize(Access access, const Result<state::Caller>& who)
 // through another member.
 void AccessControl::run_authorized(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request,
                                    bool again) {
+  constexpr io::Nanos kDiagnosisPatience = 2 * io::kSecond;
   Result<state::Caller> who = caller(call);
+  if (access == Access::kDiagnosis && !who.is_ok())
+    if (const std::string* user = local_logins_.user_of(Identities::token_of(*call))) {
+      who = state::Caller();
+      who->user = *user;
+      who->kind = state::Caller::Kind::kSimpleToken;
+      who->auth_revision = node_.state().auth().revision();
+    }
   if (Status s = authorize(access, who); !s.is_ok()) {
     if (again) return call->finish(s);
+    if (access == Access::kDiagnosis)
+      loop_.add_timer(loop_.now() + (local_logins_.allowed() && !identities_.jwt() ? 0 : kDiagnosisPatience),
+                      [call, s] { call->finish(s); });
     return identities_.learn(call, [this, access, &inner, call, request](const Status& learned) {
       if (!learned.is_ok()) return call->finish(learned);
       if (!call->done()) run_authorized(access, inner, call, request, true);

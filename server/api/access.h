@@ -4,6 +4,7 @@
 //
 //   kOpen      no identity is asked for (a token that is not valid is still refused where etcd refuses it)
 //   kAnyUser   any authenticated user; the handler may ask for more
+//   kDiagnosis as kAnyUser, and also a local login (local_logins.h); answered promptly without a quorum
 //   kAdmin     users with the role root
 //   kKeys      authorized by the keys it touches, where it takes effect: the handler hands caller() on to the node
 //
@@ -16,24 +17,39 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "server/api/audit.h"
 #include "server/api/identity.h"
+#include "server/api/local_logins.h"
 #include "server/net/router.h"
 #include "server/node/node.h"
 
 namespace fairlead::api {
 
-enum class Access : uint8_t { kOpen, kAnyUser, kAdmin, kKeys };
+enum class Access : uint8_t { kOpen, kAnyUser, kDiagnosis, kAdmin, kKeys };
 
 // Null: the method has no class.
 const Access* access_of(std::string_view path);
 
+// An HTTP path is served only if it has a class.
+enum class HttpAccess : uint8_t {
+  kPublic,   // It shows no keys and changes nothing.
+  kAdmin,    // What shows keys or changes something asks with_http_admin().
+  kGateway,  // It calls a gRPC method. As in etcd, a certificate with a name is refused.
+  kConsole,  // It calls a gRPC method, as the user of a token or of certificate_user().
+  kV2,       // The v2 API has its own users, and accepts certificates as etcd does.
+  kDiscovery,  // The path contains the token. Creating a token asks with_http_admin().
+};
+enum HttpPort : uint8_t { kClientPort = 1, kMetricsPort = 2, kPeerPort = 4 };
+std::optional<HttpAccess> http_access_of(std::string_view path, HttpPort port);
+
 class AccessControl {
  public:
-  AccessControl(const io::World& world, node::Node& node) : node_(node), identities_(world, node) {}
+  AccessControl(const io::World& world, node::Node& node, bool certificate_sign_in = false)
+      : loop_(*world.loop), node_(node), certificate_sign_in_(certificate_sign_in), identities_(world, node), local_logins_(*world.loop, node) {}
 
   // Before anything is served: reads the keys of --auth-token, and blocks.
   Status open(std::string_view auth_token);
@@ -50,11 +66,14 @@ class AccessControl {
   // Runs `use` inside the call where nothing has to be waited for; not at all once the call is done.
   void with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use);
 
-  // For pages that only root may use: authorized by the token in the header Authorization, else by the name of a
-  // certificate.
-  void with_http_admin(const net::HttpRequest& request, std::string common_name,
-                       std::function<void(const Status&)> use);
+  // Returns the user of an HTTP request's certificate, or "". A reverse proxy presents its own certificate for all of its
+  // visitors, and cannot always be recognized. So this needs --fairlead-certificate-sign-in.
+  std::string_view certificate_user(const net::HttpRequest& request) const;
+  // For pages that only root may use: authorized by the token in the header Authorization, else by certificate_user().
+  void with_http_admin(const net::HttpRequest& request, std::function<void(const Status&)> use);
+  void sign_out(const net::ServerCall& call);  // drops the call's token on this member; a JWT stays valid
 
+  LocalLogins& local_logins() { return local_logins_; }
   Identities& identities() { return identities_; }
 
  private:
@@ -63,8 +82,11 @@ class AccessControl {
   std::unique_ptr<net::CallHandler> open_authorized(Access access, const net::StreamMethod& inner,
                                                     net::ServerCall& call);
 
+  io::Loop& loop_;
   node::Node& node_;
+  const bool certificate_sign_in_;
   Identities identities_;
+  LocalLogins local_logins_;
   // While an authorized handler's first part runs: whose call it is.
   const net::ServerCall* authorized_call_ = nullptr;
   const state::Caller* authorized_caller_ = nullptr;

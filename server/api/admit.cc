@@ -21,6 +21,9 @@ bool uses_keys(std::string_view path) {
   return false;
 }
 
+bool is_wait(std::string_view path) { return path == "/v3lockpb.Lock/Lock" || path == "/v3electionpb.Election/Campaign"; }
+bool is_download(std::string_view path) { return path == kSnapshotMethod || path == "/etcdserverpb.KV/RangeStream"; }
+
 // Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
 bool served_when_fenced(std::string_view path) {
   return !uses_keys(path) && path != kSnapshotMethod && !path.starts_with("/etcdserverpb.Auth/") &&
@@ -44,12 +47,13 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   count_client_version(request != nullptr, version);
   bool needs_leader = call.metadata("hasleader") == "true";
   if (needs_leader && !node_.has_leader()) return node::err_no_leader();
-  if (request) return {};
+  if (request && !is_wait(call.path())) return {};
+  if (refuses_endless_calls_ && !is_download(call.path())) return node::err_stopped();
   if (streams_.size() >= streams_prune_at_) {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
     streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
   }
-  streams_.push_back({call.ref(), needs_leader});
+  streams_.push_back({call.ref(), needs_leader && !request, request != nullptr});
   return {};
 }
 
@@ -100,8 +104,13 @@ void Admission::on_role_changed() {
   end_streams(replication.readable() ? unavailable("fairlead: the cluster's role or timeline has changed; reconnect")
                                      : replication.rejection(),
               [this](const OpenStream& s) {
-                return !s.call->done() && (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
+                return !s.call->done() && !s.is_wait && (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
               });
+}
+
+void Admission::end_endless_calls() {
+  refuses_endless_calls_ = true;
+  end_streams(node::err_stopped(), [](const OpenStream& s) { return s.call->done() || !is_download(s.call->path()); });
 }
 
 void Admission::schedule_check() {
@@ -112,7 +121,7 @@ void Admission::schedule_check() {
       end_streams(node::err_no_leader(), [](const OpenStream& stream) { return stream.needs_leader; });
     if (is_fenced(node_))
       end_streams(state::err_fenced(),
-                  [this](const OpenStream& s) { return !check_method_allowed(s.call->path()).is_ok(); });
+                  [this](const OpenStream& s) { return !s.is_wait && !check_method_allowed(s.call->path()).is_ok(); });
     schedule_check();
   });
 }

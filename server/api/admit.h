@@ -37,12 +37,15 @@ class Admission {
   // The router calls this before each RPC. `request` is null for a stream.
   Status admit(net::ServerCall& call, const Bytes* request);
   void on_role_changed();  // ends the streams that depend on the cluster's replication role
+  // For a shutdown: ends and refuses the calls that need not end by themselves, such as watches and waits for a lock.
+  void end_endless_calls();
   const std::vector<ClientVersion>& client_versions() const { return client_versions_; }
 
  private:
   struct OpenStream {
     net::CallRef call;
     bool needs_leader = false;  // the stream is closed when the leader is lost
+    bool is_wait = false;       // a unary call that waits for a lock or an election
   };
 
   // A learner serves Range (serializable), Status, Snapshot and the console's services only.
@@ -57,6 +60,7 @@ class Admission {
   std::vector<OpenStream> streams_;  // closed streams are removed at the next check
   size_t streams_prune_at_ = 0;      // closed streams are also removed when streams_ reaches this size
   int checks_without_leader_ = 0;    // consecutive periodic checks that found no leader
+  bool refuses_endless_calls_ = false;
   io::TimerId timer_ = 0;
 };
 

@@ -27,7 +27,7 @@ HttpOptions http_options(const ApiOptions& options, const node::Node& node) {
 Api::Api(const io::World& world, node::Node& node, ApiOptions options)
     : loop_(*world.loop),
       auth_token_(options.auth.token),
-      access_(world, node),
+      access_(world, node, options.auth.certificate_sign_in),
       tracer_(make_tracer(world, options.tracing)),
       requests_(world, node, options.warning_unary_request, tracer_.get()),
       kv_(world, node, access_),
@@ -44,7 +44,9 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
       auth_(world, node, access_, options.auth.bcrypt_cost),
       admission_(world, node),
       health_endpoints_(node),
-      metrics_(world, node, {admission_, health_endpoints_, maintenance_, snapshot_.stats(), requests_, tracer_.get()}),
+      metrics_(world, node,
+               {admission_, health_endpoints_, maintenance_, snapshot_.stats(), requests_, tracer_.get(),
+                auth_.passwords()}),
       debug_endpoints_(world, node, access_, requests_, options.debug),
       http_(world, node, health_endpoints_, metrics_, debug_endpoints_, http_options(options, node)),
       peer_endpoints_(node, access_) {}

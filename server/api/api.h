@@ -42,6 +42,7 @@ using fairlead::kFairleadVersion;
 struct AuthOptions {
   std::string token = "simple";  // --auth-token
   int bcrypt_cost = identity::kBcryptCostDefault;
+  bool certificate_sign_in = false;  // --fairlead-certificate-sign-in
 };
 
 // --enable-distributed-tracing and what belongs to it.
@@ -98,6 +99,7 @@ class Api {
   const MaintenanceService& maintenance() const { return maintenance_; }
   telemetry::RequestLog& requests() { return requests_; }
 
+  void end_endless_calls() { admission_.end_endless_calls(); }
   void on_role_changed() { admission_.on_role_changed(); }
 
   // Spans that wait are sent, once; for the end of the program.

@@ -54,6 +54,7 @@ struct AuthService::LoginAttempt {
   std::string password;
   uint64_t auth_revision = 0;  // at which the password was checked
   int tries = 0;
+  bool local = false;  // see local_logins.h
   ~LoginAttempt() { wipe(&password); }
 };
 
@@ -97,24 +98,37 @@ void AuthService::add_routes(net::Router& router) {
       });
     });
   });
-  router.add_unary("/etcdserverpb.Auth/Authenticate", [this](net::CallRef call, Bytes in) {
-    AuthenticateRequest request;
-    if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    auto attempt = std::make_shared<LoginAttempt>();
-    attempt->call = std::move(call);
-    attempt->name = request.name();
-    attempt->password = request.password();
-    wipe(request.mutable_password());
-    node_.barrier().wait([this, attempt](const Status& status) {
-      if (!status.is_ok()) return attempt->call->finish(status);
-      log_in(attempt);
-    });
+  router.add_unary("/etcdserverpb.Auth/Authenticate",
+                   [this](net::CallRef call, Bytes in) { authenticate(std::move(call), in, false); });
+  router.add_unary("/fairleadpb.Diagnostics/SignIn",
+                   [this](net::CallRef call, Bytes in) { authenticate(std::move(call), in, true); });
+  router.add_unary("/fairleadpb.Diagnostics/SignOut", [this](net::CallRef call, Bytes) {
+    access_.sign_out(*call);
+    call->reply(Bytes());
   });
   add_users(router);
   add_roles(router);
 }
 
 // ---- log-in
+
+void AuthService::authenticate(net::CallRef call, const Bytes& in, bool local) {
+  AuthenticateRequest request;
+  if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
+  auto attempt = std::make_shared<LoginAttempt>();
+  attempt->call = std::move(call);
+  attempt->name = request.name();
+  attempt->password = request.password();
+  attempt->local = local;
+  wipe(request.mutable_password());
+  if (local && !access_.local_logins().allowed())
+    return attempt->call->finish(failed_precondition("fairlead: the cluster has a leader again; sign in once more"));
+  if (local) return log_in(attempt);
+  node_.barrier().wait([this, attempt](const Status& status) {
+    if (!status.is_ok()) return attempt->call->finish(status);
+    log_in(attempt);
+  });
+}
 
 // Whether the user exists or the password is wrong: the same time, the same words.
 void AuthService::log_in(std::shared_ptr<LoginAttempt> attempt) {
@@ -130,8 +144,8 @@ void AuthService::log_in(std::shared_ptr<LoginAttempt> attempt) {
       world_.log->warn("invalid authentication was requested", {{"user", attempt->name}});
       return attempt->call->finish(mvcc::err_auth_failed());
     }
-    issue_token(attempt);
-  });
+    if (!attempt->call->done()) issue_token(attempt);
+  }, {std::string(attempt->call->peer_address()), 2 * (attempt->name.size() + attempt->password.size()), [call = attempt->call] { return call->done(); }});
 }
 
 void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {
@@ -143,6 +157,11 @@ void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {
     reply.set_token(token);
     attempt->call->reply(serialize(reply));
   };
+  if (attempt->local) {
+    const std::string token = random_letters(*world_.random) + ".local";
+    access_.local_logins().add(token, attempt->name);
+    return reply_with(token);
+  }
   if (access_.identities().jwt()) {
     access_.identities().issue(attempt->name, attempt->auth_revision, [attempt, reply_with](Result<std::string> token) {
       if (!token.is_ok()) return attempt->call->finish(token.status());

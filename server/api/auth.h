@@ -15,6 +15,7 @@ class AuthService final : public Service {
       : Service(world, node, access), passwords_(world, bcrypt_cost) {}
 
   void add_routes(net::Router& router);
+  const identity::Passwords& passwords() const { return passwords_; }
 
  private:
   struct LoginAttempt;
@@ -24,6 +25,7 @@ class AuthService final : public Service {
   void propose_change(net::CallRef call, const state::AuthChange& change);
   void hash_password_and_propose(net::CallRef call, std::string password, state::AuthChange change);
   void change_password(net::CallRef call, const Bytes& in);
+  void authenticate(net::CallRef call, const Bytes& in, bool local);
   void log_in(std::shared_ptr<LoginAttempt> attempt);
   void issue_token(std::shared_ptr<LoginAttempt> attempt);
 

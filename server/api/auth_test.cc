@@ -335,7 +335,11 @@ TEST_F(AuthTest, AnUnknownUserCostsAHashToo) {
 
 class StuckWorkers final : public io::Workers {
  public:
-  void run(std::function<void()>, std::function<void()>) override { ++taken; }
+  void run(std::function<void()>, std::function<void()> done) override {
+    ++taken;
+    completions.push_back(std::move(done));
+  }
+  std::deque<std::function<void()>> completions;
   size_t taken = 0;
 };
 
@@ -359,10 +363,11 @@ TEST(Passwords, HashesUnderWayAreBounded) {
     EXPECT_EQ(r.status(), node::err_too_many_requests());
     ++answered;
   };
-  for (size_t i = 0; i < identity::kHashesRunningMax + identity::kHashesWaitingMax; ++i)
+  constexpr size_t kWaitingMax = identity::kHashesWaitingBytesMax / (identity::kWaitingHashBytes + 1);
+  for (size_t i = 0; i < identity::kHashesRunningMax + kWaitingMax; ++i)
     passwords.check("", "x", refused);
   EXPECT_EQ(workers.taken, identity::kHashesRunningMax);
-  EXPECT_EQ(passwords.waiting(), identity::kHashesWaitingMax);
+  EXPECT_EQ(passwords.waiting(), kWaitingMax);
   EXPECT_EQ(answered, 0u);
   passwords.check("", "x", refused);
   EXPECT_EQ(answered, 1u);
@@ -371,6 +376,21 @@ TEST(Passwords, HashesUnderWayAreBounded) {
     ++answered;
   });
   EXPECT_EQ(answered, 2u);
+}
+
+TEST(Passwords, HostsTakeTurnsAndAbandonedChecksAreSkipped) {
+  StuckWorkers workers;
+  CountingRandom random;
+  identity::Passwords passwords({.random = &random, .workers = &workers}, identity::kBcryptCostMin);
+  std::string order;
+  const auto check = [&](char host, bool abandoned = false) {
+    passwords.check("", "x", [&order, host](const Result<bool>&) { order += host; },
+                    {.address = host + (":" + std::to_string(random.next())), .abandoned = [abandoned] { return abandoned; }});
+  };
+  for (const char host : std::string_view("aaaaab")) check(host);
+  check('c', true);
+  for (; !workers.completions.empty(); workers.completions.pop_front()) workers.completions.front()();
+  EXPECT_EQ(order, "aaabaa");
 }
 
 // ---- tokens

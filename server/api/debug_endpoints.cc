@@ -32,7 +32,7 @@ bool DebugEndpoints::serve(const net::HttpRequest& request, net::HttpReplyPtr& r
   const std::string& path = request.path;
   if (path == "/config/local/log" && options_.log_level)
     return serve_log_level(request, std::move(reply), client_port), true;
-  if (path == "/debug/requests") return serve_slow_requests(request, std::move(reply)), true;
+  if (path == "/debug/requests") return serve_slow_requests(request, std::move(reply), client_port), true;
   if (!client_port) return false;
   if (path == "/debug/vars") {
     if (request.method != "GET") return reply->send(net::method_not_allowed("GET")), true;
@@ -63,7 +63,7 @@ void DebugEndpoints::serve_log_level(const net::HttpRequest& request, net::HttpR
     return reply->send(net::method_not_allowed(client_port ? "GET, PUT" : "GET"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   access_.with_http_admin(
-      request, request.peer_common_name, [this, shared, body = request.body](const Status& allowed) {
+      request, [this, shared, body = request.body](const Status& allowed) {
         if (!allowed.is_ok()) return shared->send(net::plain_error(401, std::string(allowed.message())));
         auto json = nlohmann::json::parse(body, nullptr, false);
         if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
@@ -77,19 +77,23 @@ void DebugEndpoints::serve_log_level(const net::HttpRequest& request, net::HttpR
       });
 }
 
-// Keys and addresses are shown where the debug pages are asked for; times always.
-void DebugEndpoints::serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+// Everybody sees the times. Keys and addresses need the debug pages, the client port, and root if there are users.
+void DebugEndpoints::serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
   if (request.method != "GET" && request.method != "HEAD") return reply->send(net::method_not_allowed("GET"));
-  std::vector<telemetry::SlowRequest> calls = requests_.slowest();
-  if (!options_.enabled && !world_.log->enabled(io::LogLevel::kDebug))
-    for (telemetry::SlowRequest& r : calls) r.content.clear(), r.peer.clear();
   std::vector<std::string> format = request.query_values("format");
   bool json = (!format.empty() && format[0] == "json") ||
               request.header("accept").find("application/json") != std::string_view::npos;
-  if (json) return reply->send(net::HttpResponse::json(200, telemetry::slow_requests_json(calls)));
-  net::HttpResponse page = net::plain_text(200, telemetry::slow_requests_html(calls));
-  page.content_type = "text/html; charset=utf-8";
-  reply->send(std::move(page));
+  const auto send = [this, json, shared = std::shared_ptr<net::HttpReply>(std::move(reply))](bool with_names) {
+    std::vector<telemetry::SlowRequest> calls = requests_.slowest();
+    if (!with_names)
+      for (telemetry::SlowRequest& r : calls) r.content.clear(), r.peer.clear();
+    if (json) return shared->send(net::HttpResponse::json(200, telemetry::slow_requests_json(calls)));
+    net::HttpResponse page = net::plain_text(200, telemetry::slow_requests_html(calls));
+    page.content_type = "text/html; charset=utf-8";
+    shared->send(std::move(page));
+  };
+  if (!client_port || (!options_.enabled && !world_.log->enabled(io::LogLevel::kDebug))) return send(false);
+  access_.with_http_admin(request, lifetime_.guard([send](const Status& allowed) { send(allowed.is_ok()); }));
 }
 
 std::string DebugEndpoints::vars_body() const {

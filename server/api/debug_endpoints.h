@@ -34,7 +34,7 @@ class DebugEndpoints {
 
  private:
   void serve_log_level(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port);
-  void serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port);
   void serve_profile(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply);
   std::string vars_body() const;  // the response to /debug/vars

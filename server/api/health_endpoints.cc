@@ -49,6 +49,8 @@ void HealthEndpoints::health(const net::HttpRequest& request, net::HttpReplyPtr 
   if (std::string reason = alarm_reason(request.query_values("exclude")); !reason.empty()) return answer(reason);
   if (!local && !node_.has_leader()) return answer("RAFT NO LEADER");
   if (local) return answer("");
+  if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok())
+    return answer(std::string(stalled.message()));
   node_.barrier().wait(
       [answer](const Status& status) { answer(status.is_ok() ? "" : "RANGE ERROR:" + std::string(status.message())); });
 }
@@ -109,6 +111,8 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
   bool needs_barrier = only == "primary" || std::find(names.begin(), names.end(), "linearizable_read") != names.end();
   if (!needs_barrier) return answer(Status());
   if (!node_.has_leader()) return answer(node::err_no_leader());
+  if (node_.draining()) return answer(node::err_stopped());
+  if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok()) return answer(stalled);
   node_.barrier().wait(answer);
 }
 

@@ -4,6 +4,7 @@
 #include "server/api/pages.h"
 #include "server/gateway/gateway_socket.h"
 #include "server/gateway/watch_lines.h"
+#include "server/net/origin.h"
 #include "server/net/websocket.h"
 
 namespace fairlead::api {
@@ -71,6 +72,7 @@ void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& me
 
 void HttpEndpoints::add_metrics_endpoints(net::Router& router) {
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
+    if (!http_access_of(request.path, kMetricsPort)) return reply->send(net::page_not_found());
     serve_endpoint(std::move(request), std::move(reply), false);
   });
 }
@@ -82,8 +84,13 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
     world_.log->warn("rejecting HTTP request to prevent DNS rebinding attacks", {{"host", host}});
     return reply->send(net::plain_error(421, unknown_host_text(host)));
   }
-  if (console_ && console_(request, reply)) return;
-  bool gateway = options_.gateway_enabled && gateway::is_gateway_path(request.path);
+  const std::optional<HttpAccess> access = http_access_of(request.path, kClientPort);
+  if (access && console_ && console_(request, reply)) return;  // It has a stricter rule for other sites.
+  if (const std::string site(request.header("origin"));
+      net::borrows_certificate(request) && (site == "*" || !options_.cors.contains(site)))
+    return reply->send(net::plain_error(
+        403, "a page of another site may not use this client certificate; to allow the site, add its origin to --cors"));
+  bool gateway = options_.gateway_enabled && access == HttpAccess::kGateway;
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
   if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())
     return reply->send(
@@ -97,7 +104,10 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
   if (gateway && net::wants_websocket(request))
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
-  if (options_.serve_v2 && options_.serve_v2(request, reply)) return;
+  if (!access) return reply->send(net::page_not_found());
+  if ((access == HttpAccess::kV2 || access == HttpAccess::kDiscovery) && options_.serve_v2 &&
+      options_.serve_v2(request, reply))
+    return;
   serve_endpoint(std::move(request), std::move(reply), true);
 }
 

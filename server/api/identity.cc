@@ -73,7 +73,7 @@ Status Identities::use_jwt(const identity::JwtOptions& options) {
   ASSIGN_OR_RETURN(keys_, read_keys(*world_.disk, options));
   ASSIGN_OR_RETURN(signer_, identity::Jwt::create(options.method, keys_.public_key, keys_.private_key));
   jwt_options_ = options;
-  keys_seen_ = world_.loop->now();
+  schedule_reload();
   return {};
 }
 
@@ -109,7 +109,6 @@ Result<state::Caller> Identities::resolve(std::string_view token, std::string_vi
     caller.auth_revision = node_.state().auth().revision();
     return caller;
   }
-  look_at_keys();
   auto it = known_.find(token);
   if (it == known_.end()) return mvcc::err_invalid_auth_token();
   const identity::JwtClaims& claims = it->second.claims;
@@ -126,19 +125,36 @@ void Identities::learn(const net::CallRef& call, Learned done) {
 
 void Identities::learn(std::string token, Learned done) {
   if (!jwt() || token.empty() || token.size() > identity::kTokenBytesMax || known_.contains(token))
-    return node_.barrier().wait([done = std::move(done)](const Status&) { done(Status()); });
+    return node_.barrier().wait([done = std::move(done)](const Status& waited) {
+ done(waited == node::err_too_many_requests() ? waited : Status()); });
   if (auto same = verifying_.find(token); same != verifying_.end()) return same->second.push_back(std::move(done));
-  if (verifying_.size() >= kVerifyingMax) return done(node::err_too_many_requests());
+  const size_t bytes = token.size() + kUnverifiedTokenBytes;
+  if (unverified_bytes_ + bytes > kUnverifiedBytesMax) return done(node::err_too_many_requests());
+  unverified_bytes_ += bytes;
   verifying_[token].push_back(std::move(done));
-  auto claims = std::make_shared<std::optional<identity::JwtClaims>>();
-  world_.workers->run(
-      [claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
-      lifetime_.guard([this, claims, token, signer = signer_] { verified(token, signer.get(), std::move(*claims)); }));
+  unstarted_.push_back(std::move(token));
+  verify_waiting();
+}
+
+void Identities::verify_waiting() {
+  for (; on_workers_ < kVerifyingMax && !unstarted_.empty(); ++on_workers_, unstarted_.pop_front()) {
+    const std::string& token = unstarted_.front();
+    auto claims = std::make_shared<std::optional<identity::JwtClaims>>();
+    world_.workers->run(
+        [claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
+        lifetime_.guard([this, claims, token, signer = signer_] { verified(token, signer.get(), std::move(*claims)); }));
+  }
 }
 
 void Identities::verified(const std::string& token, const identity::Jwt* signer,
                           std::optional<identity::JwtClaims> claims) {
-  if (claims && signer == signer_.get()) remember(token, std::move(*claims));
+  --on_workers_;
+  const bool has_new_keys = signer != signer_.get();
+  if (has_new_keys) unstarted_.push_front(token);
+  verify_waiting();
+  if (has_new_keys) return;
+  if (claims) remember(token, std::move(*claims));
+  unverified_bytes_ -= token.size() + kUnverifiedTokenBytes;
   auto waited = verifying_.extract(token);
   for (Learned& done : waited.mapped()) done(Status());
 }
@@ -152,19 +168,21 @@ void Identities::remember(std::string token, identity::JwtClaims claims) {
 }
 
 void Identities::issue(const std::string& user, uint64_t auth_revision, std::function<void(Result<std::string>)> done) {
-  look_at_keys();
   identity::JwtClaims claims{user, auth_revision, now_seconds() + jwt_options_->ttl_seconds};
   auto token = std::make_shared<Result<std::string>>(std::string());
   world_.workers->run([token, claims, signer = signer_] { *token = signer->sign(claims); },
                       lifetime_.guard([this, token, claims, signer = signer_, done = std::move(done)] {
-                        if (token->is_ok() && signer == signer_) remember(**token, claims);
+                        if (signer != signer_) return issue(claims.username, claims.revision, done);
+                        if (token->is_ok()) remember(**token, claims);
                         done(std::move(*token));
                       }));
 }
 
-void Identities::look_at_keys() {
-  if (looking_ || world_.loop->now() - keys_seen_ < kKeyFilesInterval) return;
-  looking_ = true;
+void Identities::schedule_reload() {
+  world_.loop->add_timer(world_.loop->now() + kKeyFilesInterval, lifetime_.guard([this] { reload_keys(); }));
+}
+
+void Identities::reload_keys() {
   auto read = std::make_shared<Result<KeyFiles>>(KeyFiles());
   auto fresh = std::make_shared<Result<std::shared_ptr<const identity::Jwt>>>(std::shared_ptr<const identity::Jwt>());
   world_.workers->run(
@@ -174,8 +192,7 @@ void Identities::look_at_keys() {
           *fresh = identity::Jwt::create(options.method, (*read)->public_key, (*read)->private_key);
       },
       lifetime_.guard([this, read, fresh] {
-        looking_ = false;
-        keys_seen_ = world_.loop->now();
+        schedule_reload();
         Status status = read->is_ok() ? fresh->status() : read->status();
         if (!status.is_ok()) return world_.log->warn("failed to reload the JWT keys", {{"error", status.message()}});
         if (!**fresh) return;

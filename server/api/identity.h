@@ -6,11 +6,11 @@
 // a worker when it is first seen and then remembered until it expires; calls that show it meanwhile wait for that one
 // verification.
 //
-// Key files are read at the start and looked at again every kKeyFilesInterval while tokens are in use; new ones take
-// the place of the old, whose tokens are then worth nothing. Files that cannot be used change nothing but the log.
+// Key files are read at the start and again every kKeyFilesInterval; new ones take the place of the old, whose tokens
+// are then worth nothing. Files that cannot be used change nothing but the log.
 //
-// Bounds: kJwtsMax remembered; kVerifyingMax tokens being verified, then ResourceExhausted "etcdserver: too many
-// requests".
+// Bounds: kJwtsMax remembered; kVerifyingMax tokens on workers, while others wait. Above kUnverifiedBytesMax of them:
+// ResourceExhausted "etcdserver: too many requests".
 // Threads: the loop. Tokens are never logged.
 #pragma once
 
@@ -31,6 +31,8 @@ namespace fairlead::api {
 
 constexpr size_t kJwtsMax = 10'000;
 constexpr size_t kVerifyingMax = 256;
+constexpr size_t kUnverifiedBytesMax = 32 << 20;
+constexpr size_t kUnverifiedTokenBytes = 512;  // the memory of a waiting token, besides its text
 constexpr io::Nanos kKeyFilesInterval = 5 * io::kSecond;
 
 // "simple", or "jwt,pub-key=FILE,priv-key=FILE,sign-method=NAME,ttl=DURATION"; nothing for simple ones. Unknown
@@ -55,6 +57,7 @@ class Identities {
   using Learned = std::function<void(const Status&)>;
   void learn(const net::CallRef& call, Learned done);
   void learn(std::string token, Learned done);
+  static std::string_view token_of(const net::ServerCall& call);
   // An Authorization header's token.
   static std::string_view without_bearer(std::string_view token);
   // A JWT for the user, as of this auth revision.
@@ -72,12 +75,13 @@ class Identities {
     std::string public_key, private_key;
     bool operator==(const KeyFiles&) const = default;
   };
-  static std::string_view token_of(const net::ServerCall& call);
+  void verify_waiting();
   int64_t now_seconds() const { return world_.loop->wall_ms() / 1000; }
   void verified(const std::string& token, const identity::Jwt* signer, std::optional<identity::JwtClaims> claims);
   void remember(std::string token, identity::JwtClaims claims);
   static Result<KeyFiles> read_keys(io::Disk& disk, const identity::JwtOptions& options);
-  void look_at_keys();
+  void schedule_reload();
+  void reload_keys();
 
   io::World world_;
   node::Node& node_;
@@ -87,8 +91,8 @@ class Identities {
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
   std::deque<std::string> order_;                                    // of known_, oldest first
   std::unordered_map<std::string, std::vector<Learned>> verifying_;  // token -> who waits for it
-  io::Nanos keys_seen_ = 0;
-  bool looking_ = false;
+  std::deque<std::string> unstarted_;  // the tokens in verifying_ that no worker has yet
+  size_t on_workers_ = 0, unverified_bytes_ = 0;
   Lifetime lifetime_;
 };
 

@@ -64,22 +64,24 @@ TEST_F(IdentityTest, ManyCallsWithOneNewTokenWaitForOneVerification) {
   EXPECT_TRUE(cluster_.wait([&] { return learned == kCalls; }));
 }
 
-TEST_F(IdentityTest, VerificationsUnderWayAreBounded) {
+TEST_F(IdentityTest, VerificationsWaitWithinALimit) {
+  constexpr size_t kTokenBytes = 8000, kRoom = kUnverifiedBytesMax / (kTokenBytes + kUnverifiedTokenBytes);
+  static_assert(kRoom > kVerifyingMax);
+  const auto noise = [](size_t i) { return std::to_string(1'000'000 + i) + std::string(kTokenBytes - 7, 'n'); };
   size_t learned = 0;
+  const auto count = [&](const Status& s) { learned += s.is_ok(); };
   cluster_.in_turn(0, [&](node::Node&) {
-    for (size_t i = 0; i < kVerifyingMax; ++i)
-      identities_->learn("noise " + std::to_string(i), [&](const Status& s) { learned += s.is_ok(); });
+    for (size_t i = 0; i < kRoom; ++i) identities_->learn(noise(i), count);
     Status refused;
-    identities_->learn("one more", [&](const Status& s) { refused = s; });
+    identities_->learn(noise(kRoom), [&](const Status& s) { refused = s; });
     EXPECT_EQ(refused, node::err_too_many_requests());
     EXPECT_EQ(learned, 0u);
-    identities_->learn("noise 7", [&](const Status& s) { learned += s.is_ok(); });  // no verification of its own
+    identities_->learn(noise(7), count);  // no verification of its own
   });
-  EXPECT_TRUE(cluster_.wait([&] { return learned == kVerifyingMax + 1; }));
-  cluster_.in_turn(
-      0, [&](node::Node&) { identities_->learn("one more", [&](const Status& s) { learned += s.is_ok(); }); });
-  EXPECT_TRUE(cluster_.wait([&] { return learned == kVerifyingMax + 2; }));
-  EXPECT_FALSE(known("noise 7"));
+  EXPECT_TRUE(cluster_.wait([&] { return learned == kRoom + 1; }));
+  cluster_.in_turn(0, [&](node::Node&) { identities_->learn(noise(kRoom), count); });
+  EXPECT_TRUE(cluster_.wait([&] { return learned == kRoom + 2; }));
+  EXPECT_FALSE(known(noise(7)));
 }
 
 TEST_F(IdentityTest, TheOldestOfTooManyTokensIsForgotten) {

@@ -45,6 +45,8 @@ Bytes MaintenanceService::status_reply() const {
   reply.mutable_downgradeinfo()->set_enabled(node_.state().cluster_version().downgrade_enabled());
   reply.mutable_downgradeinfo()->set_targetversion(node_.state().cluster_version().downgrade_target);
   if (s.leader.value == 0) reply.add_errors("etcdserver: no leader");
+  if (const Status stalled = node_.progress().check_writes(); s.leader.value != 0 && !stalled.is_ok())
+    reply.add_errors(std::string(stalled.message()));
   for (const state::Alarm& alarm : node_.state().alarms().all()) reply.add_errors(state::alarm_text(alarm));
   for (const storage::Damage& damage : node_.store().damages()) reply.add_errors(storage::damage_text(damage));
   return serialize(reply);

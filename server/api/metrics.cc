@@ -464,6 +464,22 @@ std::string Metrics::text() {
              watch_lines_ ? static_cast<double>(watch_lines_->held_bytes()) : 0);
   page.gauge("fairlead_watch_backlog_full", "1 while writes are delayed because too many watch events are unsent.",
              node_.watches().hub().backlog_full());
+  page.gauge("fairlead_apply_delay_seconds", "Time for which a committed entry has been waiting to be applied.",
+             static_cast<double>(node_.progress().apply_delay()) / 1e9);
+  page.gauge("fairlead_write_stall_seconds", "Time for which a pending log write or commit has made no progress.",
+             static_cast<double>(node_.progress().write_stall()) / 1e9);
+  page.counter("fairlead_slow_leader_transfers_total",
+               "Leadership transfers that this member started because it applied entries too slowly.",
+               static_cast<double>(node_.stats().slow_leader_transfers));
+  page.gauge("fairlead_history_bytes", "The part of the quota that old revisions use, which a compaction can free.",
+             static_cast<double>(node_.keyspace().stats().bytes_logical_older));
+  page.gauge("fairlead_watch_compaction_delayed",
+             "1 while compacted revisions are kept for watchers that have fallen behind.",
+             node_.watches().hub().retained_revision().has_value());
+  page.gauge("fairlead_logins_waiting", "Logins that wait for their password to be checked.",
+             static_cast<double>(sources_.passwords.waiting()));
+  page.gauge("fairlead_snapshots_waiting", "Snapshot calls that wait until one of the running ones has ended.",
+             static_cast<double>(sources_.snapshots.waiting.size()));
   page.gauge("fairlead_turn_longest_seconds",
              "The longest time that one event loop iteration spent on Raft, applying entries and serving watches "
              "since the last scrape.",

@@ -13,6 +13,7 @@
 #include "server/api/maintenance.h"
 #include "server/api/snapshot.h"
 #include "server/gateway/watch_lines.h"
+#include "server/identity/passwords.h"
 #include "server/io/real/watchdog.h"
 #include "server/net/server.h"
 #include "server/telemetry/metrics_page.h"
@@ -44,6 +45,7 @@ class Metrics {
     const SnapshotStats& snapshots;
     const telemetry::RequestLog& requests;
     telemetry::Tracer* tracer = nullptr;  // null without tracing
+    const identity::Passwords& passwords;
   };
 
   Metrics(const io::World& world, node::Node& node, const Sources& sources)

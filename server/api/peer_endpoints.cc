@@ -41,6 +41,7 @@ void PeerEndpoints::add_routes(net::Router& router) {
     node_.accept_peer(std::move(stream), std::move(first));
   });
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
+    if (!http_access_of(request.path, kPeerPort)) return reply->send(net::page_not_found());
     if (request.path == "/version") return reply->send(net::HttpResponse::json(200, version_body(node_)));
     if (request.path == "/downgrade/enabled") return downgrade_enabled(request, std::move(reply));
     if (request.path == "/members/hashkv") return serve_hash_kv(request, std::move(reply));
@@ -71,7 +72,9 @@ void PeerEndpoints::promote(const net::HttpRequest& request, net::HttpReplyPtr r
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   // Our own members ask on their Raft connections; etcd's hand their client's token on. A member's certificate names no
   // user.
-  access_.with_http_admin(request, "", [this, shared, change](const Status& allowed) {
+  net::HttpRequest without_certificate = request;
+  without_certificate.peer_common_name.clear();
+  access_.with_http_admin(without_certificate, [this, shared, change](const Status& allowed) {
     if (!allowed.is_ok()) return shared->send(with_cluster_id(net::plain_error(401, std::string(allowed.message()))));
     node_.membership().change(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));

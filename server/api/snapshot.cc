@@ -1,5 +1,8 @@
 #include "server/api/snapshot.h"
 
+#include <optional>
+#include <utility>
+
 #include "base/codec.h"
 #include "base/lifetime.h"
 #include "server/api/proto_util.h"
@@ -11,7 +14,7 @@ namespace {
 constexpr size_t kBlobBytes = 32 << 10;        // etcd's
 constexpr size_t kQueueBytesMax = 1 << 20;     // above it no further piece is made
 constexpr size_t kDrainMarkBytes = 512 << 10;  // below it the next one is
-constexpr size_t kSnapshotsMax = 8;            // at a time
+constexpr size_t kSnapshotsMax = 8;            // at a time; the others wait
 
 char tag(int field, int wire) { return static_cast<char>(field << 3 | wire); }
 
@@ -40,10 +43,17 @@ class SnapshotCall final : public net::CallHandler {
   }
   ~SnapshotCall() override { leave(); }
 
-  void on_message(net::ServerCall& call, Bytes) override {
-    if (started_) return;
-    started_ = true;
-    if (stats_.open >= kSnapshotsMax) return call.finish(node::err_too_many_requests());
+  void on_message(net::ServerCall&, Bytes) override {
+    if (std::exchange(started_, true)) return;
+    if (stats_.open < kSnapshotsMax) return begin();
+    place_ = stats_.waiting.insert(stats_.waiting.end(), [this] { begin(); });
+  }
+  void on_cancel(net::ServerCall&, const Status&) override { leave(); }
+  void on_drained(net::ServerCall&) override { work(); }
+
+ private:
+  void begin() {
+    place_.reset();
     counted_ = true;
     ++stats_.open;
     began_ = service_.world().loop->now();
@@ -54,10 +64,7 @@ class SnapshotCall final : public net::CallHandler {
       work();
     }));
   }
-  void on_cancel(net::ServerCall&, const Status&) override { leave(); }
-  void on_drained(net::ServerCall&) override { work(); }
 
- private:
   // Shared with the worker that has it; goes with the last of both, and the pin with it.
   struct Job {
     Job(io::Disk& disk, std::string dir, storage::PinnedState state)
@@ -146,7 +153,13 @@ class SnapshotCall final : public net::CallHandler {
   void leave() {
     lifetime_.cancel_callbacks();
     job_.reset();
-    if (std::exchange(counted_, false)) --stats_.open;
+    if (const auto place = std::exchange(place_, std::nullopt)) stats_.waiting.erase(*place);
+    if (!std::exchange(counted_, false)) return;
+    --stats_.open;
+    if (stats_.waiting.empty()) return;
+    const std::function<void()> begin_next = std::move(stats_.waiting.front());
+    stats_.waiting.pop_front();
+    begin_next();
   }
 
   const Service& service_;
@@ -154,6 +167,7 @@ class SnapshotCall final : public net::CallHandler {
   net::ServerCall* call_;
   Lifetime lifetime_;
   std::shared_ptr<Job> job_;
+  std::optional<std::list<std::function<void()>>::iterator> place_;  // in stats_.waiting
   bool started_ = false;
   bool counted_ = false;
   bool working_ = false;

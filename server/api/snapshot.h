@@ -2,6 +2,9 @@
 // Worker threads produce the next chunk only when the client has read most of the send queue, which bounds memory.
 #pragma once
 
+#include <functional>
+#include <list>
+
 #include "base/histogram.h"
 #include "server/api/services.h"
 
@@ -9,6 +12,7 @@ namespace fairlead::api {
 
 struct SnapshotStats {
   size_t open = 0;                             // snapshots being sent to clients
+  std::list<std::function<void()>> waiting;    // starts a call that waits for one of those to end
   Histogram<17> seconds{.first_bound = 0.01};  // total duration of completed snapshots
 };
 

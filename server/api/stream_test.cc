@@ -327,17 +327,16 @@ TEST_F(SnapshotTest, DamageEndsTheCallAndNothingElse) {
   EXPECT_EQ(api_->snapshots_open(), 0u);
 }
 
-TEST_F(SnapshotTest, ThereIsALimit) {
+TEST_F(SnapshotTest, CallsAboveTheLimitWait) {
   std::vector<SnapshotClient> clients(9);
   cluster_.world().post(client_host_, [&] {
     for (SnapshotClient& client : clients) open(client);
   });
   ASSERT_TRUE(cluster_.wait([&] {
+    EXPECT_LT(api_->snapshots_open(), clients.size());
     return std::all_of(clients.begin(), clients.end(), [](const SnapshotClient& c) { return c.ended.has_value(); });
   }));
-  size_t refused = 0;
-  for (const SnapshotClient& client : clients) refused += client.ended->message() == "etcdserver: too many requests";
-  EXPECT_EQ(refused, 1u);
+  for (const SnapshotClient& client : clients) EXPECT_EQ(client.ended, Status());
 }
 
 template <typename Response>

@@ -21,6 +21,7 @@ mvcc::Compare created_at(std::string_view key, int64_t revision) {
 class WaiterCall final : public net::CallHandler {
  public:
   explicit WaiterCall(std::shared_ptr<Waiter> waiter) : waiter_(std::move(waiter)) {}
+  ~WaiterCall() override { waiter_->detach(); }
   void on_cancel(net::ServerCall&, const Status&) override { waiter_->abandon(); }
 
  private:
@@ -166,7 +167,7 @@ void Waiter::on_batch(const mvcc::WatchBatch& batch) {
   for (const mvcc::WatchMessage& m : batch.messages) {
     if (m.created && m.canceled) {  // rejected; a retry would fail too
       leave();
-      finish(node::err_too_many_requests(), 0);
+      finish({Code::kResourceExhausted, std::string(m.cancel_reason)}, 0);
     }
     if (m.canceled || m.events_end > m.events_begin) return watch_over();
   }
@@ -205,7 +206,7 @@ void Waiter::check_still_there() {
 }
 
 void Waiter::leave() {
-  if (!std::exchange(in_, false)) return;
+  if (keeps_key_ || !std::exchange(in_, false)) return;
   mvcc::TxnRequest txn;
   txn.compares.push_back(created_at(key_, create_revision_));
   mvcc::DeleteRangeRequest gone;
@@ -222,6 +223,12 @@ void Waiter::abandon() {
   std::shared_ptr<Waiter> last = std::move(self_);
 }
 
+void Waiter::detach() {
+  if (over_) return;
+  keeps_key_ = true;
+  abandon();
+}
+
 void Waiter::finish(const Status& status, int64_t revision) {
   if (std::exchange(over_, true)) return;
   std::exchange(done_, nullptr)(status, revision);
@@ -233,7 +240,7 @@ void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
   Waiter* owner = waiter.get();  // alive during its callback
   waiter->acquire([call, owner, reply = std::move(reply)](const Status& status, int64_t revision) {
     // Errors have the messages of etcd's concurrency package, and no specific status code.
-    if (state::is_role_rejection(status)) return call->finish(status);
+    if (state::is_role_rejection(status) || status == node::err_stopped()) return call->finish(status);
     if (!status.is_ok()) return call->finish({Code::kUnknown, std::string(status.message())});
     call->reply(reply(*owner, revision));
   });

@@ -26,6 +26,8 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void acquire(Done done);
   // The client has gone: the key goes too, and done() will not be called.
   void abandon();
+  // The server has ended the call. The key stays, so that the client can continue to wait on another member.
+  void detach();
 
   const std::string& key() const { return key_; }
   int64_t lease() const { return lease_; }
@@ -58,6 +60,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   int64_t entered_revision_ = 0;
   bool in_ = false;  // the key was written
   bool over_ = false;
+  bool keeps_key_ = false;
   Done done_;
   mvcc::StreamId stream_ = 0;
   std::shared_ptr<Waiter> self_;  // while a watch is open

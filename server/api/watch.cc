@@ -128,6 +128,11 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
     service_.access().with_caller(call_->ref(), lifetime_.guard(std::move(as)));
   }
   void created(const Status& status) {
+    // These say nothing about the caller's rights. After UNAVAILABLE, clients create their watches again.
+    if (status.code() == Code::kUnavailable || status.code() == Code::kResourceExhausted) {
+      leave();
+      return call_->finish(unavailable(std::string(status.message())));
+    }
     if (!status.is_ok()) service_.node().watches().refuse(stream_, refusal(status));
     creating_ = false;
     if (!std::exchange(paused_, false)) return;  // inside handle_waiting()

@@ -111,14 +111,16 @@ TEST_F(V2Auth, BcryptRunsOnceForAPasswordUntilItChanges) {
 TEST_F(V2Auth, AFullBcryptQueueIsNotAWrongPassword) {
   enable();
   const std::string right = password_;
-  constexpr size_t kRoom = identity::kHashesRunningMax + identity::kHashesWaitingMax;
+  const std::string padding(1 << 20, 'p');
+  constexpr size_t kRoom = identity::kHashesRunningMax + (identity::kHashesWaitingBytesMax >> 20) - 1;
   std::vector<std::shared_ptr<Answer>> answers;
   cluster_.in_turn(0, [&](node::Node&) {
     for (size_t i = 0; i <= kRoom; ++i) {
-      password_ = i < kRoom ? right + std::to_string(i) : right;
+      password_ = right + std::to_string(i) + padding;
       answers.push_back(read_key());
     }
   });
+  password_ = right;
   EXPECT_EQ(count_of(401, answers), kRoom);
   EXPECT_EQ(answers.back()->status, 503);
   cluster_.in_turn(0, [](node::Node& node) { EXPECT_EQ(node.v2().stats().auth_refused, 1U); });

@@ -144,6 +144,9 @@ Result<Options> parse_options(const std::vector<std::string>& args, const Enviro
       from_file.warnings.insert(from_file.warnings.begin(),
                                 "the config file " + options.config_file +
                                     " overrides all flags and environment variables; ignored: " + ignored);
+    if (from_file.given.empty())
+      from_file.warnings.push_back("the config file " + options.config_file +
+                                   " has no settings, so this member starts as a cluster of its own with the defaults");
     from_file.discovery_command = options.discovery_command;
     return from_file;
   }
@@ -157,8 +160,9 @@ void warn_unknown_environment(const std::vector<std::string>& variables, Options
   for (const Flag& flag : all_flags()) known.insert(environment_name(flag.name));
   for (const RenamedFlag& renamed : renamed_flags()) known.insert(environment_name(renamed.old_name));
   for (const std::string& line : variables) {
-    if (!line.starts_with("ETCD_") || known.contains(line.substr(0, line.find('=')))) continue;
-    options.warnings.push_back("unrecognized environment variable " + line);
+    const std::string name = line.substr(0, line.find('='));  // The value may be a password.
+    if (name.starts_with("ETCD_") && !known.contains(name))
+      options.warnings.push_back("unrecognized environment variable " + name);
   }
 }
 

@@ -128,6 +128,7 @@ struct Options {
   int64_t fairlead_v2_quota_bytes = 256 << 20;
   std::string fairlead_log_io = "auto";
   bool fairlead_console = true;
+  bool fairlead_certificate_sign_in = false;
   std::string fairlead_io_threads = "auto";
   std::string fairlead_compression = "zstd";
   int64_t fairlead_memory_limit_bytes = 0;  // 0: half of the cgroup's limit, or of the machine

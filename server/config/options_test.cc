@@ -66,7 +66,7 @@ TEST(Options, AFlagWinsOverItsVariable) {
 TEST(Options, UnknownVariablesAreWarnedOf) {
   Options o;
   warn_unknown_environment({"ETCD_NAME=x", "ETCD_FOO=1", "PATH=/", "ETCD_UNSUPPORTED_ARCH=amd64"}, o);
-  EXPECT_EQ(o.warnings, std::vector<std::string>{"unrecognized environment variable ETCD_FOO=1"});
+  EXPECT_EQ(o.warnings, std::vector<std::string>{"unrecognized environment variable ETCD_FOO"});
 }
 
 TEST(Options, NotNeededFlagsWarnOnce) {
@@ -321,6 +321,15 @@ TEST(ConfigFile, YamlAndJsonHaveTheKeysOfEtcd) {
   EXPECT_EQ(o->name, "m2");
   EXPECT_EQ(o->election_timeout_ms, 700);
   EXPECT_EQ(o->warning_apply_duration_ms, 1);
+}
+
+TEST(ConfigFile, AnEmptyFileIsReported) {
+  const std::string path = testing::TempDir() + "empty-" + std::to_string(getpid()) + ".yaml";
+  std::ofstream(path) << "# to be filled in\n";
+  const auto o = parse_options({"--config-file", path}, no_environment());
+  std::remove(path.c_str());
+  ASSERT_TRUE(o.is_ok() && o->warnings.size() == 1);
+  EXPECT_NE(o->warnings[0].find("has no settings"), std::string::npos);
 }
 
 TEST(ConfigFile, AWrongKindEndsTheStart) {

@@ -5,6 +5,14 @@
 #include "proto/serialize.h"
 
 namespace fairlead::console {
+namespace {
+
+Status check_separator(const std::string& separator) {
+  if (separator.size() <= 1 && separator != "\xff") return {};
+  return invalid_argument("fairlead: the separator must be a single byte other than 0xff");
+}
+
+}  // namespace
 
 bool accepts_writes(const node::Node& node) { return node.state().replication().primary() && !node.is_learner(); }
 
@@ -36,6 +44,7 @@ Status BrowseService::list(const net::CallRef& call, const Bytes& in) {
   constexpr size_t kSearchBytesMax = 256;
   fairleadpb::ListRequest request;
   RETURN_IF_ERROR(proto::parse(in, request));
+  RETURN_IF_ERROR(check_separator(request.separator()));
   if (request.contains().size() > kSearchBytesMax)
     return invalid_argument("fairlead: the search text must be at most 256 bytes long");
   return start(call, [call, scan = ListScan(request)](const KeyView& view) mutable {
@@ -75,9 +84,11 @@ Status BrowseService::history(const net::CallRef& call, const Bytes& in) {
 Status BrowseService::usage(const net::CallRef& call, const Bytes& in) {
   fairleadpb::UsageRequest request;
   RETURN_IF_ERROR(proto::parse(in, request));
+  RETURN_IF_ERROR(check_separator(request.separator()));
   const Sampler::Window window = sampler_.write_window();
   UsageScan scan(request, window.revision);
   scan.response.set_seconds(window.seconds);
+  scan.response.set_revision(node_.keyspace().revision());
   return start(call, [call, scan](const KeyView& view) mutable {
     if (!scan.step(view)) return false;
     call->reply(proto::serialize(scan.response));

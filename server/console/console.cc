@@ -1,5 +1,6 @@
 #include "server/console/console.h"
 
+#include "base/text.h"
 #include "proto/serialize.h"
 #include "server/console/assets.h"
 #include "server/console/pages.h"
@@ -22,7 +23,7 @@ void Console::add_routes(net::Router& router, bool pages) {
   router.add_unary("/fairleadpb.Diagnostics/Activity", std::bind_front(&Console::activity, this));
   if (!pages || assets().empty()) return;
   api_.http().set_console([this, &router](const net::HttpRequest& request, net::HttpReplyPtr& reply) {
-    return serve_page(world_, router, api_.http().gateway_options(), request, reply);
+    return serve_page(world_, router, api_, request, reply);
   });
 }
 
@@ -35,7 +36,14 @@ void Console::session(const net::CallRef& call, const Bytes&) {
     return call->finish({Code::kUnauthenticated, "fairlead: the certificate's common name is not a user"});
   response.set_has_leader(node_.has_leader());
   response.set_admin(api_.access().require_admin(call).is_ok());
-  response.set_writable(accepts_writes(node_) && auth.may_write_any_key(response.user()));
+  response.set_diagnosis_only(api_.access().local_logins().user_of(api::Identities::token_of(*call)) != nullptr);
+  response.set_cluster_id(hex(node_.cluster_id().value));
+  if (const auto own = node_.members().find(node_.member_id());
+      own != node_.members().end() && !own->second.client_urls.empty())
+    response.set_client_url(own->second.client_urls.front());
+  if (!node_.state().replication().primary())
+    response.set_replication_role(std::string(state::role_name(node_.state().replication().role)));
+  response.set_writable(!response.diagnosis_only() && accepts_writes(node_) && auth.may_write_any_key(response.user()));
   call->reply(proto::serialize(response));
 }
 

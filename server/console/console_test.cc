@@ -80,6 +80,16 @@ TEST_F(Scans, UsageKeepsTheLargestGroupsAndWorksInSteps) {
   EXPECT_EQ(std::tuple(top.key(), top.keys(), top.revisions(), top.writes()), std::tuple("z/", 2U, 4U, 3U));
 }
 
+TEST_F(Scans, UsageRanksByHistoryToo) {
+  for (int i = 0; i < 100; ++i) put("rewritten:key");
+  for (int i = 0; i < 10; ++i) put("steady:" + std::to_string(i));
+  fairleadpb::UsageRequest request;
+  request.set_separator(":");
+  const auto usage = run(UsageScan(request, 0));
+  EXPECT_EQ(usage.groups(0).key(), "rewritten:");
+  EXPECT_EQ(usage.total().history_bytes(), keyspace_.stats().bytes_logical_older);
+}
+
 TEST_F(Scans, LongKeysShortenAPage) {
   for (const char c : {'a', 'b', 'c'}) put(std::string(ListScan::kPageBytes, c));
   EXPECT_EQ(run(ListScan({})).entries_size(), 1);

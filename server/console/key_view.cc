@@ -37,7 +37,7 @@ void KeyView::step(Cursor& cursor, const mvcc::IndexReader::Visitor& visit) cons
   size_t work = 0;
   mvcc::IndexReader(keyspace_).scan(cursor.next, end, cursor.writes_after, [&](const mvcc::IndexedKey& key) {
     if (work >= kKeysPerStep || !visit(key)) stopped_at = key.key;
-    work += 1 + key.key.size() / kBytesPerUnit;
+    work += 1 + (key.key.size() + key.revisions) / kBytesPerUnit;
     return !stopped_at;
   });
   if (!stopped_at) return leave_range(cursor, end);

@@ -10,7 +10,7 @@
 
 namespace fairlead::console {
 
-constexpr size_t kKeysPerStep = 512;  // Long keys count as several.
+constexpr size_t kKeysPerStep = 512;  // Long keys, and keys with many revisions, count as several.
 
 // The position of a scan over the keys with a prefix.
 struct Cursor {
@@ -32,6 +32,9 @@ class KeyView {
   void step(Cursor& cursor, const mvcc::IndexReader::Visitor& visit) const;
   uint64_t count(const std::string& prefix) const;
   std::string short_value(const mvcc::IndexedKey& key) const;  // returns "" if it is long or not in memory
+  uint64_t history_bytes(const mvcc::IndexedKey& key) const {
+    return key.live && key.revisions == 1 ? 0 : mvcc::IndexReader(keyspace_).history_bytes(key.key);
+  }
   bool may_read_all(const std::string& prefix) const;
   // Returns no leases for a restricted user, who sees only those of readable keys.
   std::vector<int64_t> lease_ids(int64_t from, size_t limit) const;

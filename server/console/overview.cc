@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "server/diagnosis/findings.h"
 #include "server/diagnosis/replication.h"
 
@@ -23,6 +24,7 @@ std::vector<diagnosis::SeenCertificate> certificates_of(const diagnosis::Survey&
 void describe_member(const diagnosis::MemberView& view, const diagnosis::MemberView* leader,
                      fairleadpb::OverviewResponse::Member& out) {
   out.set_name(view.name());
+  out.set_id(hex(view.member.id()));
   *out.mutable_client_urls() = view.member.clienturls();
   if (!view.metrics) return out.set_role("unreachable");
   out.set_role(&view == leader ? "leader" : view.member.islearner() ? "learner" : "follower");
@@ -69,9 +71,11 @@ void remove_sizes(fairleadpb::OverviewResponse& overview) {
     member.clear_data_bytes();
     member.clear_memory_bytes();
   }
-  for (auto& finding : *overview.mutable_findings())
-    if (finding.check() == "quota" || finding.check() == "memory" || finding.check() == "compaction")
-      finding.set_text("the details need the root role");
+  for (auto& finding : *overview.mutable_findings()) {
+    if (finding.check() != "quota" && finding.check() != "memory" && finding.check() != "compaction") continue;
+    finding.set_text("the details need the root role");
+    finding.clear_advice();
+  }
 }
 
 }  // namespace fairlead::console

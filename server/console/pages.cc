@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "server/console/assets.h"
+#include "server/gateway/gateway.h"
 #include "server/net/gzip.h"
 
 namespace fairlead::console {
@@ -45,33 +46,34 @@ net::HttpResponse asset_response(const net::HttpRequest& request) {
   return response;
 }
 
-void serve_call(const io::World& world, net::Router& router, gateway::GatewayOptions options,
-                const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void serve_call(const io::World& world, net::Router& router, api::Api& api, const net::HttpRequest& request,
+                net::HttpReplyPtr reply) {
   // Another site can send this header only after a CORS preflight, which never succeeds here.
   const std::string_view site = request.header("sec-fetch-site");
   if (request.header("x-fairlead-console").empty() || (!site.empty() && site != "same-origin"))
     return reply->send(net::plain_error(403, "this path is only for the web console; use the gateway at /v3/"));
-  const std::string method = request.path.substr(kApiRoot.size());
+  std::string method = request.path.substr(kApiRoot.size());
   const bool used = method.starts_with("fairleadpb.Browse/") || method.starts_with("fairleadpb.Diagnostics/") ||
                     std::ranges::count(kOtherMethods, method) > 0;
   if (!used || router.find("/" + method) == nullptr) return reply->send(net::page_not_found());
-  // The clients of a proxy must not get the rights of its certificate.
-  options.certificate_is_user =
-      request.header("via").empty() && request.header("x-forwarded-for").empty() && request.header("forwarded").empty();
+  if (method == "etcdserverpb.Auth/Authenticate" && api.access().local_logins().allowed())
+    method = "fairleadpb.Diagnostics/SignIn";
+  gateway::GatewayOptions options = api.http().gateway_options();
+  options.certificate_is_user = !api.access().certificate_user(request).empty();
   gateway::serve_method(world, router, options, replace_all(method, "/", "."), request, std::move(reply));
 }
 
 }  // namespace
 
-bool serve_page(const io::World& world, net::Router& router, const gateway::GatewayOptions& options,
-                const net::HttpRequest& request, net::HttpReplyPtr& reply) {
+bool serve_page(const io::World& world, net::Router& router, api::Api& api, const net::HttpRequest& request,
+                net::HttpReplyPtr& reply) {
   // Java's HTTP client also accepts text/html by default.
   const bool browser = request.method == "GET" && request.header("user-agent").starts_with("Mozilla/") &&
                        request.header("accept").find("text/html") != std::string_view::npos;
   if (request.path == "/ui" || (request.path == "/" && browser))
     reply->send(net::plain_text(302, "").with_header("Location", "ui/"));  // relative, for reverse proxies
   else if (request.path.starts_with(kApiRoot))
-    serve_call(world, router, options, request, std::move(reply));
+    serve_call(world, router, api, request, std::move(reply));
   else if (request.path.starts_with(kRoot))
     reply->send(asset_response(request));
   else

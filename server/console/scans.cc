@@ -5,13 +5,16 @@
 namespace fairlead::console {
 namespace {
 
-// Returns the folder directly below the prefix that contains the key, or "". A leading slash does not end a folder.
-std::string_view folder_of(std::string_view key, size_t prefix_size) {
-  const size_t slash = key.find('/', std::max<size_t>(prefix_size, 1));
-  return key.substr(0, slash == std::string_view::npos ? 0 : slash + 1);
+char separator_of(const std::string& requested) { return requested.empty() ? '/' : requested.front(); }
+
+// Returns the folder directly below the prefix that contains the key, or "". A leading separator does not end a folder.
+std::string_view folder_of(std::string_view key, size_t prefix_size, char separator) {
+  const size_t end = key.find(separator, std::max<size_t>(prefix_size, 1));
+  return key.substr(0, end == std::string_view::npos ? 0 : end + 1);
 }
 
-void add_to_group(fairleadpb::KeyGroup& group, const mvcc::IndexedKey& key) {
+void add_to_group(fairleadpb::KeyGroup& group, const mvcc::IndexedKey& key, uint64_t history_bytes = 0) {
+  group.set_history_bytes(group.history_bytes() + history_bytes);
   group.set_keys(group.keys() + (key.live ? 1 : 0));
   group.set_bytes(group.bytes() + key.bytes);
   group.set_revisions(group.revisions() + key.revisions);
@@ -23,13 +26,15 @@ void add_to_group(fairleadpb::KeyGroup& group, const mvcc::IndexedKey& key) {
 ListScan::ListScan(const fairleadpb::ListRequest& request)
     : cursor_(request.prefix()),
       prefix_size_(request.prefix().size()),
+      separator_(separator_of(request.separator())),
       search_(lower_case(request.contains())),
+      includes_deleted_(request.include_deleted() && !search_.empty()),
       lease_(request.lease()) {
   cursor_.next = std::max(cursor_.next, request.from());
 }
 
 bool ListScan::matches(const mvcc::IndexedKey& key) {
-  if (!key.live || (lease_ != 0 && key.lease != lease_)) return false;
+  if ((!key.live && !includes_deleted_) || (lease_ != 0 && key.lease != lease_)) return false;
   if (search_.empty()) return true;
   lowered_ = key.key;  // Unlike lower_case(), this does not allocate for each key.
   for (char& c : lowered_) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
@@ -44,7 +49,7 @@ bool ListScan::step(const KeyView& view) {
       response.set_next(std::string(key.key));
       return false;
     }
-    if (search_.empty() && lease_ == 0) folder = folder_of(key.key, prefix_size_);
+    if (search_.empty() && lease_ == 0) folder = folder_of(key.key, prefix_size_, separator_);
     fairleadpb::KeyGroup& entry = *response.add_entries();
     entry.set_folder(!folder.empty());
     entry.set_key(entry.folder() ? folder : std::string(key.key));
@@ -63,6 +68,7 @@ UsageScan::UsageScan(const fairleadpb::UsageRequest& request, int64_t writes_aft
     : cursor_(request.prefix()),
       prefix_size_(request.prefix().size()),
       limit_(request.limit() == 0 ? kGroupsDefault : std::min<size_t>(request.limit(), kGroupsMax)),
+      separator_(separator_of(request.separator())),
       order_(request.order()) {
   cursor_.writes_after = writes_after;
 }
@@ -72,12 +78,14 @@ bool UsageScan::step(const KeyView& view) {
   view.step(cursor_, [&](const mvcc::IndexedKey& key) {
     if (!group_.folder() || !key.key.starts_with(group_.key())) {
       close_group();
-      const std::string_view name = key.key.substr(0, kNameBytesMax), folder = folder_of(name, prefix_size_);
+      const std::string_view name = key.key.substr(0, kNameBytesMax),
+                             folder = folder_of(name, prefix_size_, separator_);
       group_.mutable_key()->assign(folder.empty() ? name : folder);
       group_.set_folder(!folder.empty() || name.size() < key.key.size());
     }
-    add_to_group(group_, key);
-    add_to_group(total, key);
+    const uint64_t history_bytes = view.history_bytes(key);
+    add_to_group(group_, key, history_bytes);
+    add_to_group(total, key, history_bytes);
     return true;
   });
   if (!cursor_.done) return false;
@@ -89,7 +97,7 @@ bool UsageScan::step(const KeyView& view) {
 void UsageScan::close_group() {
   const uint64_t size = order_ == fairleadpb::UsageRequest::KEYS     ? group_.keys()
                         : order_ == fairleadpb::UsageRequest::WRITES ? group_.writes()
-                                                                     : group_.bytes();
+                                                                     : group_.bytes() + group_.history_bytes();
   if (group_.revisions() > 0 && (largest_.size() < limit_ || size > largest_.rbegin()->first))
     largest_.emplace(size, group_);
   if (largest_.size() > limit_) largest_.erase(std::prev(largest_.end()));

@@ -26,7 +26,9 @@ class ListScan {
 
   Cursor cursor_;
   size_t prefix_size_;
+  char separator_;
   std::string search_;
+  bool includes_deleted_;
   int64_t lease_;
   std::string lowered_;
   size_t bytes_ = 0;
@@ -46,6 +48,7 @@ class UsageScan {
 
   Cursor cursor_;
   size_t prefix_size_, limit_;
+  char separator_;
   fairleadpb::UsageRequest::Order order_;
   fairleadpb::KeyGroup group_;
   std::multimap<uint64_t, fairleadpb::KeyGroup, std::greater<>> largest_;

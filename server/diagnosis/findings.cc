@@ -141,6 +141,13 @@ void judge_reads(const Survey& s, Findings& out) {
                      "it cannot reach the leader or a quorum: check its log and the network between members"});
 }
 
+void check_stalled_writes(const Survey& s, Findings& out) {
+  for (const MemberView& v : s.members)
+    for (const std::string& error : v.status.errors())
+      if (error.starts_with("writes are stalled"))
+        out.push_back({"writes", Level::kFail, v.name(), error, "check the members' disks, and the network between them"});
+}
+
 void judge_alarms(const Survey& s, Findings& out) {
   if (!s.alarms_error.empty() && s.alarms.empty())
     out.push_back({"alarms", Level::kWarn, "", "cannot list alarms: " + s.alarms_error, "run the command again"});
@@ -198,6 +205,9 @@ void judge_quota(const Survey& s, Findings& out) {
   std::string text = bytes(fullest->quota_bytes_used()) + " of the " + bytes(fullest->status.dbsizequota()) +
                      " quota used (" + std::to_string(static_cast<int>(most * 100)) + "%)";
   Level level = most >= kQuotaFailShare ? Level::kFail : most >= kQuotaWarnShare ? Level::kWarn : Level::kOk;
+  if (const std::string compaction = fullest->compaction_advice(); level != Level::kOk && !compaction.empty())
+    return out.push_back({"quota", level, fullest->name(), text,
+                          "writes fail at the quota: " + compaction + "; `fairleadctl usage` shows which keys take the space"});
   out.push_back({"quota", level, fullest->name(), text,
                  level == Level::kOk ? ""
                  : fullest->fairlead()
@@ -333,6 +343,7 @@ Findings judge_service(const Survey& s, const Limits& limits) {
   judge_quorum(s, out);
   judge_leader(s, out);
   judge_reads(s, out);
+  check_stalled_writes(s, out);
   check_replication(s, out);
   judge_alarms(s, out);
   judge_damage(s, out);

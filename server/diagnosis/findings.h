@@ -52,6 +52,7 @@ struct SeenCertificate {
   std::vector<Certificate> chain;
   std::string verify;  // what is wrong with it for whoever asks; "" for nothing
   std::string error;   // it could not be seen
+  std::string wrong_name = {};  // It is not valid for the host of the URL.
 };
 Findings judge_certificates(const std::vector<SeenCertificate>& seen, const Limits& limits, int64_t unix_now);
 

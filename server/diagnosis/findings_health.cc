@@ -125,9 +125,10 @@ void judge_history(const Survey& s, Findings& out) {
   std::string text = "history holds " + format_count(static_cast<int64_t>(history), "revision") + " for " +
                      format_count(static_cast<int64_t>(keys), "key") +
                      (compacted == 0 ? " and was never compacted" : "");
+    const std::string compaction = v->compaction_advice();
   if (many || history > kHistoryWarnRevisions)
     out.push_back({"compaction", Level::kWarn, "", text,
-                   "set --auto-compaction-retention (for example 1h), or compact regularly; kube-apiserver compacts "
+ (compaction.empty() ? "" : compaction + "; ") + "set --auto-compaction-retention (for example 1h), or compact regularly; kube-apiserver compacts "
                    "automatically"});
   else
     out.push_back({"compaction", Level::kOk, "", text, ""});
@@ -240,6 +241,7 @@ Findings judge_certificates(const std::vector<SeenCertificate>& seen, const Limi
     if (!c.verify.empty() && !expired)
       out.push_back(
           {"certificates", Level::kFail, c.where, "certificate verification failed: " + c.verify,
+           c.verify == c.wrong_name ? "connect by a name that is in the certificate, or issue one that is valid for " + c.url :
            "pass the issuing CA with --cacert, and check that the certificate's SANs include the member's address (" +
                c.url + ")"});
   }

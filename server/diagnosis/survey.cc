@@ -3,8 +3,17 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "base/units.h"
 
 namespace fairlead::diagnosis {
+
+std::string MemberView::compaction_advice() const {
+  constexpr int64_t kShareWorthCompacting = 20;
+  const auto history = static_cast<int64_t>(metrics ? metrics->value("fairlead_history_bytes") : 0);
+  if (history <= quota_bytes_used() / kShareWorthCompacting) return "";
+  return "`fairleadctl compaction " + std::to_string(status.header().revision()) +
+         "` drops the history and frees about " + format_bytes(static_cast<uint64_t>(history));
+}
 
 std::string MemberView::name() const {
   if (!member.name().empty()) return member.name();

@@ -23,7 +23,8 @@ inline constexpr std::string_view kSurveyMetrics[] = {"etcd_debugging_mvcc_compa
                                                       "fairlead_build_info",
                                                       "fairlead_data_memory_",
                                                       "fairlead_disk_free_bytes",
-                                                      "fairlead_memory_limit_bytes",
+                                                      "fairlead_history_bytes",
+"fairlead_memory_limit_bytes",
                                                       "fairlead_replication_",
                                                       "fairlead_tls_certificate_",
                                                       "fairlead_unix_time_seconds",
@@ -53,6 +54,8 @@ struct MemberView {
   bool fairlead() const { return metrics && metrics->has("fairlead_uptime_seconds"); }
   // Bytes that the quota counts: etcd compares the size of its file, Fairlead what the records need.
   int64_t quota_bytes_used() const { return fairlead() ? status.dbsizeinuse() : status.dbsize(); }
+  // Says what a compaction would free, and how to run it. Returns "" if that is little or unknown.
+  std::string compaction_advice() const;
 };
 
 struct Survey {

@@ -54,8 +54,8 @@ void Endpoints::serve_new(const net::HttpRequest& request, const api_v2::Reply& 
     if (allowed.is_ok()) return create_token(size, client, url, reply);
     if (allowed.code() == Code::kUnavailable) return reject(not_available(allowed.message()), *reply);
     reject({Reason::kUnauthenticated,
-            "authentication is enabled: /new requires the auth token (in the Authorization header) or the client "
-            "certificate of a user with the root role (" +
+            "authentication is enabled: /new requires the auth token of a user with the root role in the "
+            "Authorization header, or that user's certificate and --fairlead-certificate-sign-in (" +
                 std::string(allowed.message()) + ")"},
            *reply);
   });

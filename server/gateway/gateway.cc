@@ -414,7 +414,7 @@ class GatewayCall final : public net::ServerCall {
 
 }  // namespace
 
-bool is_gateway_path(std::string_view path) { return path.starts_with("/v3/") || path.starts_with("/v3beta/"); }
+
 
 void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
                   net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines) {

@@ -30,7 +30,6 @@ struct GatewayOptions {
 
 class LineReply;
 
-bool is_gateway_path(std::string_view path);
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    net::HttpReplyPtr reply);
 // The same with a body that comes in the messages of a WebSocket (gateway_socket.h).

@@ -41,24 +41,38 @@ Status err_too_many_requests() { return {Code::kResourceExhausted, "etcdserver: 
 }  // namespace
 
 bool Passwords::submit(Job job) {
-  if (running_ >= kHashesRunningMax && waiting_.size() >= kHashesWaitingMax) return false;
-  if (running_ >= kHashesRunningMax) {
-    waiting_.push_back(std::move(job));
-  } else {
+  if (running_ < kHashesRunningMax) {
     run(std::move(job));
+    return true;
   }
+  const size_t bytes = job.request.bytes += kWaitingHashBytes;
+  if (waiting_bytes_ + bytes > kHashesWaitingBytesMax) return false;
+  waiting_bytes_ += bytes;
+  ++waiting_count_;
+  const std::string host = job.request.address.substr(0, job.request.address.rfind(':'));
+  waiting_[host].push_back(std::move(job));
   return true;
+}
+
+void Passwords::run_next() {
+  while (running_ < kHashesRunningMax && !waiting_.empty()) {
+    auto host = waiting_.upper_bound(last_host_);
+    if (host == waiting_.end()) host = waiting_.begin();
+    last_host_ = host->first;
+    Job job = std::move(host->second.front());
+    host->second.pop_front();
+    if (host->second.empty()) waiting_.erase(host);
+    waiting_bytes_ -= job.request.bytes;
+    --waiting_count_;
+    if (!job.request.abandoned || !job.request.abandoned()) run(std::move(job));
+  }
 }
 
 void Passwords::run(Job job) {
   ++running_;
   world_.workers->run(std::move(job.work), lifetime_.guard([this, done = std::move(job.done)] {
     --running_;
-    if (!waiting_.empty()) {
-      Job next = std::move(waiting_.front());
-      waiting_.pop_front();
-      run(std::move(next));
-    }
+    run_next();
     done();
   }));
 }
@@ -85,7 +99,8 @@ void Passwords::hash(std::string password, std::function<void(Result<std::string
   if (!taken) done(err_too_many_requests());
 }
 
-void Passwords::check(std::string hash, std::string password, std::function<void(Result<bool>)> done) {
+void Passwords::check(std::string hash, std::string password, std::function<void(Result<bool>)> done, PasswordRequest request) {
+  request.bytes += password.size();
   auto task = std::make_shared<Task>();
   bool real = !hash.empty() && password.find('\0') == std::string::npos;
   task->setting = real ? hash : new_setting(cost_, {});
@@ -98,7 +113,7 @@ void Passwords::check(std::string hash, std::string password, std::function<void
                 *equal = real && made.size() == task->hash.size() && made.size() > kPrefix &&
                          CRYPTO_memcmp(made.data() + kPrefix, task->hash.data() + kPrefix, made.size() - kPrefix) == 0;
               },
-              [equal, done] { done(*equal); }});
+              [equal, done] { done(*equal); }, std::move(request)});
   if (!taken) done(err_too_many_requests());
 }
 

@@ -26,6 +26,10 @@ const std::string* SimpleTokens::use(std::string_view token, io::Nanos now) {
   return &it->user;
 }
 
+void SimpleTokens::drop(std::string_view token) {
+  if (const auto found = by_token_.find(token); found != by_token_.end()) erase(found->second);
+}
+
 void SimpleTokens::drop_user(std::string_view user) {
   for (auto it = list_.begin(); it != list_.end();) {
     auto next = std::next(it);

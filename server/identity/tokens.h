@@ -26,6 +26,7 @@ class SimpleTokens {
   void assign(std::string token, std::string_view user, io::Nanos now);
   // The user whose token it is, null for none. It counts as used.
   const std::string* use(std::string_view token, io::Nanos now);
+  void drop(std::string_view token);
   void drop_user(std::string_view user);
   void clear();
   void expire(io::Nanos now);

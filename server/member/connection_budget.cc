@@ -23,6 +23,7 @@ bool ConnectionBudget::exhausted() {
   const net::ServerStats& stats = server_.stats();
   const node::MemoryPlan plan{node_.config().memory_bytes};
   node_.memory().set_connection_bytes(stats.connection_bytes);
+  server_.set_congested(node_.proposals().congested());
   measured_max_ = UINT64_MAX;
   // Responses within their budget do not trigger a measurement.
   const uint64_t budgeted = std::min(stats.unread_bytes, node_.memory().buffer_bytes_max());

@@ -1,5 +1,6 @@
 #include "server/member/member.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -32,7 +33,9 @@ Status Member::start(Callbacks callbacks) {
   start_compactor();
   node_->roles().set_listener(lifetime_.guard([this] { on_role_changed(); }));
   on_role_changed();
-  node_->on_published([this] { callbacks_.on_ready(serve_clients()); });
+  node_->on_published([this] {
+    if (phase_ <= Phase::kRunning) callbacks_.on_ready(serve_clients());
+  });
   phase_ = Phase::kRunning;
   return {};
 }
@@ -74,7 +77,7 @@ Status Member::open_api() {
 
 void Member::open_discovery_service() {
   auto require_root = [this](const net::HttpRequest& request, std::function<void(const Status&)> use) {
-    api_->access().with_http_admin(request, request.peer_common_name, std::move(use));
+    api_->access().with_http_admin(request, std::move(use));
   };
   discovery_service_ =
       std::make_unique<discovery_service::Service>(world_, *node_, *settings_.discovery_service, require_root);
@@ -168,21 +171,44 @@ void Member::stop(std::string_view reason) {
   if (phase_ != Phase::kRunning) return finish_stop();
   phase_ = Phase::kStopping;
   callbacks_.on_stopping(reason);
-  node_->stop(lifetime_.guard([this] { drain(); }));
+  if (reason != kReasonRemoved) return node_->prepare_to_stop(lifetime_.guard([this] { drain(kDrainMax); }));
+  node_->stop(lifetime_.guard([this] {
+    is_node_stopped_ = true;
+    drain(kDrainIdle);
+  }));
 }
 
-// The node has completed all requests. The responses still have to reach their clients.
-void Member::drain() {
-  client_server_->drain(lifetime_.guard([this] { flush_traces(); }));
-  world_.loop->add_timer(world_.loop->now() + kDrainMax, lifetime_.guard([this] {
+// Clients move to other members, while this one completes their requests as a follower.
+void Member::drain(io::Nanos limit) {
+  if (phase_ != Phase::kStopping) return;
+  phase_ = Phase::kDraining;
+  client_server_->drain(lifetime_.guard([this] { finish_drain(); }));
+  api_->end_endless_calls();
+  api_v2_->end_watches();
+  if (discovery_service_) limit = std::min(limit, kDrainIdle);  // Its clients wait for other members, and retry.
+  check_drain(world_.loop->now() + limit);
+}
+
+void Member::check_drain(io::Nanos deadline) {
+  world_.loop->add_timer(world_.loop->now() + kDrainIdle, lifetime_.guard([this, deadline] {
+    if (phase_ != Phase::kDraining) return;
+    api_v2_->end_watches();
+    if (world_.loop->now() < deadline && !client_server_->idle()) return check_drain(deadline);
     client_server_->stop();
-    flush_traces();
+    finish_drain();
   }));
+}
+
+void Member::finish_drain() {
+  if (phase_ != Phase::kDraining) return;
+  phase_ = Phase::kDrained;
+  if (is_node_stopped_) return flush_traces();
+  world_.loop->post(lifetime_.guard([this] { node_->stop(lifetime_.guard([this] { flush_traces(); })); }));
 }
 
 // Exports the remaining spans, if the collector responds quickly.
 void Member::flush_traces() {
-  if (phase_ != Phase::kStopping) return;
+  if (phase_ != Phase::kDrained) return;
   phase_ = Phase::kFlushing;
   auto finish = lifetime_.guard([this] { finish_stop(); });
   api_->flush_traces(finish);

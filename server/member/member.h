@@ -2,7 +2,8 @@
 //
 // Start: recover the node, add the services, listen for peers and metrics. As in etcd, client listeners open only after
 // the member has published itself to the cluster, so an accepted connection can be served.
-// Stop: stop the node, drain the clients, flush the traces. Peers and metrics are served until destruction.
+// Stop: hand over leadership, drain the clients, stop the node, flush the traces. Peers and metrics are served until
+// destruction.
 //
 // Threads: event loop only. It may be destroyed in any state, but not inside one of its callbacks.
 #pragma once
@@ -40,7 +41,9 @@ class Service;
 
 namespace fairlead::server_member {
 
-constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // time for requests to finish at shutdown; then streams close
+constexpr io::Nanos kDrainMax = 20 * io::kSecond;  // time for requests to finish at shutdown
+// The time for requests that are on their way to an idle connection, and for the last errors of a removed member.
+constexpr io::Nanos kDrainIdle = 200 * io::kMillisecond;
 constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
 constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the stop reason after a removal
 // A dedicated discovery service (`fairlead discovery`) serves the etcd API only on this socket in its data directory.
@@ -93,7 +96,7 @@ class Member {
   const std::vector<std::string>& plain_metrics_addresses() const { return plain_metrics_addresses_; }
 
  private:
-  enum class Phase { kNew, kRunning, kStopping, kFlushing, kStopped };
+  enum class Phase { kNew, kRunning, kStopping, kDraining, kDrained, kFlushing, kStopped };
 
   Status open_node();
   Status open_api();
@@ -105,7 +108,9 @@ class Member {
   void disconnect_if_demoted();
   Status serve_clients();
   void serve_admin_socket();
-  void drain();
+  void drain(io::Nanos limit);
+  void check_drain(io::Nanos deadline);
+  void finish_drain();
   void flush_traces();
   void finish_stop();
   bool is_dedicated() const { return settings_.discovery_service && settings_.discovery_service->dedicated; }
@@ -128,6 +133,7 @@ class Member {
   std::unique_ptr<ConnectionBudget> connection_budget_;
   std::unique_ptr<ResponseBudget> response_budget_;
   std::vector<std::string> plain_metrics_addresses_;  // the metrics listeners without TLS
+  bool is_node_stopped_ = false;
   io::TimerId disconnect_timer_ = 0;
   io::Nanos disconnect_until_ = 0;
   Lifetime lifetime_;  // destroyed first, which disables the callbacks that a net::Server's destructor would run

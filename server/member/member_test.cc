@@ -79,6 +79,11 @@ class MemberTest : public testing::Test {
     return wait([&] { return watch_.created; });
   }
 
+  void begin_put() {  // Its request never arrives.
+    on_loop([&] { client_->open("/etcdserverpb.KV/Put", &put_); });
+    sim_.run_for(io::kSecond);
+  }
+
   Result<std::unique_ptr<io::Listener>> occupy(const char* address) {
     return world_.net->listen(address, [](auto) {});
   }
@@ -92,7 +97,7 @@ class MemberTest : public testing::Test {
   std::vector<std::string> reasons_;
   int stopped_ = 0;
   std::unique_ptr<Member> member_;
-  Watch watch_;
+  Watch watch_, put_;
   std::unique_ptr<net::Client> client_;
 };
 
@@ -131,28 +136,43 @@ TEST_F(MemberTest, StopsBeforeItIsPublished) {
   EXPECT_FALSE(ready_.has_value());
 }
 
+TEST_F(MemberTest, OnlyAWriteWithoutProgressCountsAsStalled) {
+  ASSERT_TRUE(start_serving());
+  node::Node& node = member_->node();
+  sim_.disk(host_).faults.slow_factor = 1e7;
+  sim_.run_for(2 * node::kWriteStallMax);
+  EXPECT_EQ(node.progress().check_writes(), Status());
+  on_loop([&] { node.propose(mvcc::PutRequest{.key = "key"}, [](const Status&, const mvcc::ApplyResult*) {}); });
+  sim_.run_for(node::kWriteStallMax - io::kSecond);
+  EXPECT_EQ(node.progress().check_writes(), Status());
+  sim_.run_for(2 * io::kSecond);
+  EXPECT_TRUE(node.progress().check_writes().message().starts_with("writes are stalled: this member's disk"));
+}
+
 TEST_F(MemberTest, DrainWithoutClientsDoesNotWait) {
   ASSERT_TRUE(start_serving());
   stop();
   ASSERT_TRUE(wait([&] { return is_free(kClientAddress); }));
-  sim_.run_for(kDrainMax / 2);
+  sim_.run_for(io::kSecond);
   EXPECT_EQ(stopped_, 1);
 }
 
-TEST_F(MemberTest, DrainEndsAnOpenStreamAtItsLimit) {
+TEST_F(MemberTest, DrainEndsAWatchAtOnceAndOtherCallsAtItsLimit) {
   ASSERT_TRUE(start_serving() && open_watch());
+  begin_put();
   stop();
-  ASSERT_TRUE(wait([&] { return is_free(kClientAddress); }));
   sim_.run_for(kDrainMax / 2);
-  EXPECT_FALSE(watch_.end.has_value());
+  EXPECT_TRUE(watch_.end && watch_.end->code() == Code::kUnavailable);
+  EXPECT_FALSE(put_.end.has_value());
   EXPECT_EQ(stopped_, 0);
   sim_.run_for(kDrainMax);
-  EXPECT_TRUE(watch_.end && watch_.end->code() == Code::kUnavailable);
+  EXPECT_TRUE(put_.end && put_.end->code() == Code::kUnavailable);
   EXPECT_EQ(stopped_, 1);
 }
 
 TEST_F(MemberTest, SecondStopDoesNotWait) {
   ASSERT_TRUE(start_serving() && open_watch());
+  begin_put();
   stop("first");
   EXPECT_EQ(stopped_, 0);
   stop("second");
@@ -164,6 +184,7 @@ TEST_F(MemberTest, SecondStopDoesNotWait) {
 
 TEST_F(MemberTest, NoCallbackAfterDestructionInADrain) {
   ASSERT_TRUE(start_serving() && open_watch());
+  begin_put();
   stop();
   ASSERT_TRUE(wait([&] { return is_free(kClientAddress); }));
   on_loop([&] { member_.reset(); });

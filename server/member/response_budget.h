@@ -25,7 +25,7 @@ struct ResponseLimits {
   size_t bytes_max = SIZE_MAX;
   size_t txn_extra_bytes_max = SIZE_MAX;  // limits a Txn's response, not counting its largest operation
   size_t small_bytes = 256 << 10;         // reads up to this size need no reservation
-  size_t waiting_max = 4096;              // maximum number of waiting reads
+  size_t waiting_max = node::kReadsMax;   // maximum number of waiting reads
   io::Nanos wait_max = 60 * io::kSecond;
 };
 

@@ -246,11 +246,11 @@ TEST_P(ResponseBudgetTest, ResponseOnAWebSocketCounts) {
   EXPECT_EQ(stats().bytes, 0U);
 }
 
-TEST_P(ResponseBudgetTest, StopAnswersWaitingReads) {
+TEST_P(ResponseBudgetTest, StopLetsWaitingReadsFinish) {
   http(post_range());
   Call& waiting = ask("Range", all_keys());
-  run([&] { member_->stop("test"); }, 3 * io::kSecond);
-  EXPECT_EQ(waiting.status.message(), "etcdserver: server stopped");
+  run([&] { member_->stop("test"); }, kDrainMax + 3 * io::kSecond);
+  EXPECT_EQ(waiting.status, Status());
   EXPECT_EQ(stats().bytes, 0U);
 }
 

@@ -234,6 +234,7 @@ void KeyspaceImpl::write(Txn& txn, SlotId id, bool fresh, const KeyRecord& recor
     uint64_t size = logical_size(slot);
     uint8_t size_class = class_of_size(size);
     bytes_logical_ -= size - size_of_class(size_class);
+    bytes_logical_older_ += size_of_class(size_class);
     if (watched && slot.place) chunks_.prefetch(slot.place, size);
     if (watched && !slot.place && !record.tombstone()) cache_budget_.on_previous_missed(size, options_.cache_bytes_max);
     if (slot.history_count == 0) compaction_.mark(id);

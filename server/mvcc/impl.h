@@ -105,6 +105,7 @@ class KeyspaceImpl {
   bool compact_slice(size_t keys);
   bool compaction_pending() const { return compaction_.pending(compact_target()); }
   bool trim_histories(size_t revisions);
+  bool pack_keys(size_t keys);
   bool trim_cache(size_t chunks);
   void cache(Position position, const ColdRecords::Entry& entry);
   bool cache_has_room() const {
@@ -266,6 +267,9 @@ class KeyspaceImpl {
   std::map<Keyspace::Pin, int64_t> pins_;
   Keyspace::Pin next_pin_ = 1;
 
+  std::optional<std::string> pack_from_;  // the next key of a running pack_keys()
+  size_t holes_left_ = 0;                 // the fewest bytes of holes since the last one
+
   // checkpoint
   int64_t frozen_revision_ = 1;
   int64_t flushed_revision_ = 1;  // the same before the last freeze
@@ -277,6 +281,7 @@ class KeyspaceImpl {
   // counters
   uint64_t history_revisions_ = 0;
   uint64_t bytes_logical_ = 0;
+  uint64_t bytes_logical_older_ = 0;
   uint64_t bytes_placed_ = 0;         // logical size of newest records in memory
   bool versions_in_records_ = false;  // some key had more versions than a slot counts: puts may need its record
   mutable KeyspaceStats counters_;    // only its *_total

@@ -33,6 +33,16 @@ void IndexReader::scan(std::string_view key, std::string_view range_end, int64_t
   });
 }
 
+uint64_t IndexReader::history_bytes(std::string_view key) const {
+  const SlotId id = impl_.find(key);
+  if (id == kNoSlot) return 0;
+  const Slot& slot = impl_.slots_[id];
+  uint64_t bytes = slot.tombstone() ? key.size() + kRevisionOverhead : 0;
+  for (const OlderRevision& older : older_revisions(impl_.history_, slot, impl_.dropped_of(id)))
+    bytes += size_of_class(older.size_class());
+  return bytes;
+}
+
 int64_t IndexReader::compact_revision(std::string_view key) const {
   return std::max(impl_.compact_revision_, impl_.limits_.floor_above(key, "", 1));
 }

@@ -32,6 +32,8 @@ class IndexReader {
 
   // Visits the keys of an etcd range in order, including deleted ones, until `visit` returns false.
   void scan(std::string_view key, std::string_view range_end, int64_t writes_after, const Visitor& visit) const;
+  // Returns the bytes that the quota counts for the key's older revisions and its deletion.
+  uint64_t history_bytes(std::string_view key) const;
   // Returns the lowest revision at which the key can be read.
   int64_t compact_revision(std::string_view key) const;
   // Returns the newest readable versions below the revision `before`, newest first.

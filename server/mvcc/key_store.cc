@@ -69,11 +69,13 @@ KeyParts KeyStore::read(const Directory& directory, const StoredKey& key) {
 
 uint32_t KeyStore::allocate(size_t bytes) {
   bytes_ += pool_units(bytes) * sizeof(uint64_t);
+  pooled_bytes_ += pool_units(bytes) * sizeof(uint64_t);
   return pool_.allocate(pool_units(bytes));
 }
 
 void KeyStore::release(uint32_t id, size_t bytes) {
   bytes_ -= pool_units(bytes) * sizeof(uint64_t);
+  pooled_bytes_ -= pool_units(bytes) * sizeof(uint64_t);
   pool_.release(id, pool_units(bytes));
 }
 

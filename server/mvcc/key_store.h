@@ -1,7 +1,7 @@
 // Stores the keys of the index with prefix compression (docs/decisions/0034).
 //
 // A key is the start of a reference-counted prefix, followed by a suffix of its own. A new key shares the prefix of one
-// of its neighbors in key order, or creates one. Stored keys never change or move. The class is not thread-safe.
+// of its neighbors in key order, or creates one. Stored keys never change. The class is not thread-safe.
 #pragma once
 
 #include <array>
@@ -55,6 +55,7 @@ class KeyStore {
   const Directory& directory() const { return pool_.directory(); }
 
   size_t bytes() const { return bytes_; }  // with allocator overhead, without the StoredKey objects
+  size_t hole_bytes() const { return pool_.bytes() - pooled_bytes_; }  // released, but not returned to the system
 
  private:
   uint32_t allocate(size_t bytes);
@@ -65,6 +66,7 @@ class KeyStore {
 
   ArrayPool<uint64_t> pool_;
   size_t bytes_ = 0;
+  size_t pooled_bytes_ = 0;  // the part that is in the pool
 };
 
 }  // namespace fairlead::mvcc

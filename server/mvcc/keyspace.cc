@@ -51,6 +51,10 @@ Status Keyspace::check_revision(int64_t revision) const { return impl_->check_re
 
 Keyspace::Pin Keyspace::pin(int64_t revision) {
   CHECK(revision >= impl_->compact_revision_, "cannot pin a compacted revision");
+  return pin_compacted(revision);
+}
+Keyspace::Pin Keyspace::pin_compacted(int64_t revision) {
+  CHECK(revision >= impl_->compaction_.target(), "cannot pin a revision that is being dropped");
   CHECK(!unloaded());
   impl_->pinned_.insert(revision);
   impl_->pins_[impl_->next_pin_] = revision;
@@ -77,6 +81,7 @@ bool Keyspace::cache_has_room() const { return impl_->cache_has_room(); }
 bool Keyspace::compact_slice(size_t keys) { return impl_->compact_slice(keys); }
 bool Keyspace::compaction_pending() const { return impl_->compaction_pending(); }
 bool Keyspace::trim_histories(size_t revisions) { return impl_->trim_histories(revisions); }
+bool Keyspace::pack_keys(size_t keys) { return impl_->pack_keys(keys); }
 bool Keyspace::trim_cache(size_t chunks) { return impl_->trim_cache(chunks); }
 
 void Keyspace::set_cache_bytes_max(size_t bytes) { impl_->options_.cache_bytes_max = bytes; }

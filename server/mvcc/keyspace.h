@@ -48,11 +48,12 @@ struct KeyspaceStats {
   uint64_t revisions = 0;     // in the index, tombstones included
   uint64_t bytes_logical =
       0;                    // keys, values and a fixed share per revision; what a quota counts (older ones within 1/8)
+  uint64_t bytes_logical_older = 0;  // the part for revisions that are not the newest of their key
   uint64_t bytes_tail = 0;  // encoded records not yet frozen or frozen and not yet flushed
   uint64_t bytes_cached = 0;  // chunks in memory, tail included
   uint64_t bytes_index = 0;   // slots, tree, history, without the keys themselves
   uint64_t bytes_history = 0;  // the part of bytes_index for older revisions
-  uint64_t bytes_keys = 0;     // after prefix compression
+  uint64_t bytes_keys = 0;     // after prefix compression, with the holes that deleted keys have left
   uint64_t leases = 0;
   uint64_t deaths_unwritten = 0;  // flushed records that died since the last freeze()
   uint64_t keys_limited = 0;      // entries of HistoryLimits
@@ -119,6 +120,7 @@ class Keyspace {
   // Keeps all that is readable at `revision` in the index until unpin(). The caller pins storage too.
   using Pin = uint64_t;
   Pin pin(int64_t revision);
+  Pin pin_compacted(int64_t revision);  // for a revision that the compaction has not begun to drop
   void unpin(Pin pin);
   void advance_pin(Pin pin, int64_t revision);  // unlike pin(), this accepts a compacted revision
   std::optional<int64_t> lowest_pin() const;
@@ -133,6 +135,8 @@ class Keyspace {
   bool compaction_pending() const;
   // Drops about `revisions` revisions that lie below the floors of their keys; false when none is left for now.
   bool trim_histories(size_t revisions);
+  // Moves about `keys` keys into the holes that deleted keys have left, if those are large; false when it is done.
+  bool pack_keys(size_t keys);
   // Drops at most `chunks` chunks from the cache; false when it is within its budget.
   bool trim_cache(size_t chunks);
   void set_cache_bytes_max(size_t bytes);

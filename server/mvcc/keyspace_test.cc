@@ -88,6 +88,24 @@ TEST(Range, CountIgnoresLimitAndMoreSaysWhatWasCut) {
   EXPECT_FALSE(s.range(r).more);
 }
 
+TEST(Keys, PackingReturnsTheHolesOfDeletedKeys) {
+  constexpr size_t kKeys = 40'000, kKeptEvery = 100;
+  const auto name = [](size_t i) { return (i % kKeptEvery == 0 ? "keep/" : "drop/") + std::to_string(i * 7919) + std::string(200, 'k'); };
+  Store s;
+  for (size_t i = 0; i < kKeys; ++i) s.apply(put(name(i), "v"));
+  const uint64_t full = s.keyspace.stats().bytes_keys;
+  s.apply(del("drop/", "drop0"));
+  s.apply(put("later", ""));
+  s.checkpoint();
+  s.apply(CompactRequest{s.keyspace.revision()});
+  while (s.keyspace.compact_slice(1000)) continue;
+  EXPECT_GT(s.keyspace.stats().bytes_keys, full / 2) << "the holes count";
+  EXPECT_EQ(s.keyspace.stats().bytes_logical_older, 0U);
+  while (s.keyspace.pack_keys(100)) continue;
+  EXPECT_LT(s.keyspace.stats().bytes_keys, full / 4);
+  for (size_t i = 0; i < kKeys; i += kKeptEvery) ASSERT_EQ(s.range(get(name(i))).count, 1) << i;
+}
+
 TEST(Range, EndsMeanOneKeyPrefixOrEverythingFromHere) {
   Store s;
   for (const char* key : {"a", "b", "ba", "bb", "c"}) s.apply(put(key, "v"));

@@ -92,6 +92,12 @@ LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
   return {Renewal::State::kRenewed, lease.ttl};
 }
 
+void LeaseClock::postpone(int64_t id, int64_t now_ms) {
+  const auto it = leases_.find(id);
+  if (!is_primary_ || it == leases_.end() || revoking(it->second)) return;
+  schedule(id, it->second, std::max(expiries_.deadline_ms(it->second.expiry), now_ms + it->second.ttl * 1000));
+}
+
 std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
   std::vector<int64_t> ids;
   while (is_primary_ && ids.size() < max && expiries_.first().ms <= now_ms) {

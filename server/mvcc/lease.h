@@ -67,6 +67,8 @@ class LeaseClock {
     int64_t ttl = 0;  // of a renewed one
   };
   Renewal renew(int64_t id, int64_t now_ms);
+  // Restarts the timer for a renewal that cannot be confirmed yet. Unlike renew(), it promises nothing to the client.
+  void postpone(int64_t id, int64_t now_ms);
 
   // Leases whose time is over, oldest expiry first, at most `max`; each is revoking from here on, and named again only
   // after revoke_failed() or kRevokeRetryMs.

@@ -53,6 +53,7 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
           slot.history, slot.history_count,
           OlderRevision::make(r.position.main, r.tombstone(), static_cast<uint32_t>(r.position.sub), size_class));
       impl.bytes_logical_ += size_of_class(size_class);
+      impl.bytes_logical_older_ += size_of_class(size_class);
       ++impl.history_revisions_;
     }
   }

@@ -109,7 +109,7 @@ void compact_one_key(const char* what, bool flushed) {
 void fan_out(const char* what, size_t per_stream, uint64_t puts) {
   constexpr size_t kWatchers = 100'000;
   Keyspace keyspace;
-  WatchHub hub(&keyspace, {.watchers_per_stream_max = kWatchers});
+  WatchHub hub(&keyspace);
   WatchCreateRequest watch;
   PutRequest put;
   watch.key = put.key = put.value = "k";

@@ -36,6 +36,13 @@ void SlotTable::free(SlotId id) {
   slot.create_low = std::exchange(free_, id);
 }
 
+StoredKey SlotTable::store_key_again(SlotId id, const StoredKey& neighbor) {
+  StoredKey& stored = (*this)[id].key;
+  KeyBuffer buffer;
+  keys_.remove(std::exchange(stored, keys_.add(keys_.read(stored).join(buffer), {&neighbor, 1})));
+  return stored;
+}
+
 void SlotTable::set_create(Slot& slot, int64_t revision) {
   if (slot.leased) {
     link(slot).create = revision;

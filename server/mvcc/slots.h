@@ -66,6 +66,7 @@ class SlotTable {
 
   SlotId allocate(std::string_view key, std::span<const StoredKey> neighbors = {});
   void free(SlotId id);
+  StoredKey store_key_again(SlotId id, const StoredKey& neighbor);  // The key must not be long.
   Slot& operator[](SlotId id) { return blocks_[id / kBlock][id % kBlock]; }
   const Slot& operator[](SlotId id) const { return blocks_[id / kBlock][id % kBlock]; }
   void prefetch(SlotId id) const {  // a slot may span two cache lines

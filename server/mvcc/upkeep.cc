@@ -79,6 +79,7 @@ KeyspaceImpl::Dropped KeyspaceImpl::drop_older(SlotId id, int64_t target, size_t
       return {false, revisions, revisions};
     }
     bytes_logical_ -= size_of_class(older[i].size_class());
+    bytes_logical_older_ -= size_of_class(older[i].size_class());
     --history_revisions_;
     bury(older[i].position());
   }
@@ -150,6 +151,29 @@ bool KeyspaceImpl::trim_histories(size_t revisions) {
     budget -= std::min(budget, std::max<size_t>(1, dropped.work));
   }
   return false;
+}
+
+// A hole can only be reused by a key of the same length. Storing every key again fills the lowest holes of each length,
+// and so empties the remaining blocks. A worker reads the keys of deferred tombstones, so those must not move meanwhile.
+bool KeyspaceImpl::pack_keys(size_t keys) {
+  constexpr size_t kHoleBytesMin = 1 << 20, kHoleShare = 16;
+  const KeyStore& store = slots_.keys();
+  holes_left_ = std::min(holes_left_, store.hole_bytes());
+  if (!pack_from_ && store.hole_bytes() < holes_left_ + kHoleBytesMin + store.bytes() / kHoleShare) return false;
+  if (running_ || deferred_.frozen_revision != 0 || compaction_pending()) return false;
+  const std::string from = std::exchange(pack_from_, std::nullopt).value_or("");
+  StoredKey previous;
+  size_t work = 0;
+  for_each_key(Interval(from, std::string_view("\0", 1)), [&](SlotId id, bool) {
+    if (work++ > keys) {
+      pack_from_ = slots_.key(id).to_string();
+      return false;
+    }
+    if (!KeyStore::is_long(slots_[id].key)) previous = slots_.store_key_again(id, previous);
+    return true;
+  });
+  if (!pack_from_) holes_left_ = store.hole_bytes();
+  return pack_from_.has_value();
 }
 
 // ---- Cache ----
@@ -293,11 +317,12 @@ KeyspaceStats KeyspaceImpl::stats() const {
   s.keys_indexed = tree_.size();
   s.revisions = slots_.used() + history_revisions_;
   s.bytes_logical = bytes_logical_;
+  s.bytes_logical_older = bytes_logical_older_;
   s.bytes_tail = chunks_.tail_used_bytes() + deferred_.bytes + side_.changed_bytes();
   s.bytes_cached = chunks_.tail_bytes() + chunks_.cache_bytes();
   s.bytes_index = slots_.bytes() + tree_.bytes() + lookups_.bytes_max() + history_.bytes();
   s.bytes_history = history_.bytes();
-  s.bytes_keys = slots_.keys().bytes();
+  s.bytes_keys = slots_.keys().bytes() + slots_.keys().hole_bytes();
   s.leases = leases_.size();
   s.keys_limited = limits_.size();
   s.deaths_unwritten = dead_keys_.size() + side_.deaths_unwritten();

@@ -83,8 +83,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
     refused = "mvcc: watcher range is empty";
   } else if (r.watch_id != 0 && s.watchers.contains(r.watch_id)) {
     refused = "mvcc: duplicate watch ID provided on the WatchStream";
-  } else if (s.watchers.size() >= impl_->limits.watchers_per_stream_max ||
-             impl_->watchers >= impl_->limits.watchers_max ||
+  } else if (impl_->watchers >= impl_->limits.watchers_max ||
              stats().bytes + watcher_memory(key, r.range_end) > impl_->watcher_bytes_max) {
     ++impl_->refused_total;
     refused = "etcdserver: too many watchers";
@@ -116,6 +115,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
   s.watchers.emplace(w->id, std::move(w));
   impl_->add_live(watcher);  // new watchers count as live until shown to be behind
   if (watcher.start <= now) {
+    watcher.started_behind = true;
     impl_->resume_from(watcher, {watcher.start, 0});
     impl_->cancel_if_compacted(watcher);
   }
@@ -243,7 +243,8 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
     while (backlog_full()) step_fan_out(limits.fan_out_step);
   }
   if (keyspace->compact_revision() != compact_revision) {
-    compact_revision = keyspace->compact_revision();
+    const int64_t before = std::exchange(compact_revision, keyspace->compact_revision());
+    if (not_live > 0 && may_retain) spare_cursors(before);
     if (not_live > 0) cancel_compacted();
   }
 }
@@ -258,6 +259,33 @@ void WatchHub::Impl::demote_affected(const ApplyResult& result) {
         resume_from(*w, {result.revision, 0});
     }
   }
+}
+
+void WatchHub::Impl::spare_cursors(int64_t compacted_before) {
+  if (spared == 0) retained_from = INT64_MAX;
+  for (auto& [id, s] : streams) {
+    if (s->not_live == 0) continue;
+    for (auto& [watch_id, w] : s->watchers) {
+      const int64_t next = std::max(w->cursor.main, w->start);
+      if (w->state == State::kLive || w->started_behind || w->spared || next > compact_revision) continue;
+      w->spared = true;
+      ++spared;
+      retained_from = std::min(retained_from, std::max(next - 1, compacted_before));
+    }
+  }
+}
+
+void WatchHub::enable_retention() { impl_->may_retain = true; }
+
+std::optional<int64_t> WatchHub::retained_revision() const {
+  return impl_->spared > 0 ? std::optional(impl_->retained_from) : std::nullopt;
+}
+
+void WatchHub::end_retention() {
+  if (std::exchange(impl_->spared, 0) == 0) return;
+  for (auto& [id, s] : impl_->streams)
+    for (auto& [watch_id, w] : s->watchers) w->spared = false;
+  impl_->cancel_compacted();
 }
 
 // Cursors whose next revision is gone.
@@ -275,7 +303,7 @@ int64_t WatchHub::Impl::compacted_at(const Watcher& w) const {
   const int64_t floor =
       PLANTED(kWatchBelowFloor) ? 0 : keyspace->history_limits().floor_above(w.key, w.range_end(), next);
   const int64_t compacted = std::max(keyspace->compact_revision(), floor);
-  return next < compacted ? compacted : 0;
+  return next < (w.spared ? floor : compacted) ? compacted : 0;
 }
 
 void WatchHub::Impl::cancel_if_compacted(Watcher& w) {

@@ -16,7 +16,7 @@
 // Very many live watchers of one range get their events from catch_up(), out of a shared backlog (watch_fanout.h). A
 // watcher is served first when it is cancelled or gets a progress notification.
 //
-// Bounds: watchers per stream and in all (WatchLimits), bytes queued for a stream between two take() calls, reads in
+// Bounds: watchers in all (WatchLimits), bytes queued for a stream between two take() calls, reads in
 // flight, records per catch-up step.
 //
 // Threads: one, the keyspace's. Pure: no clock; the order of everything is the order of calls.
@@ -24,6 +24,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,7 +36,6 @@ namespace fairlead::mvcc {
 using StreamId = uint64_t;
 
 struct WatchLimits {
-  size_t watchers_per_stream_max = 10'000;
   size_t watchers_max = 1'000'000;
   size_t stream_bytes_max = 4 << 20;  // queued for one stream before its watchers become cursors
   size_t message_bytes = 2 << 20;     // of several revisions in one message: gRPC clients take 4 MiB by default
@@ -141,6 +141,11 @@ class WatchHub {
 
   // Right after every apply(), with its result. Compactions too: cursors that lost their history are cancelled.
   void applied(const ApplyResult& result);
+  // After this call, a compaction spares the cursors that were live before: a large revision or a full stream has put
+  // them behind. The caller must pin retained_revision() after each applied(), until it changes or end_retention().
+  void enable_retention();
+  std::optional<int64_t> retained_revision() const;
+  void end_retention();  // cancels the spared cursors that still need compacted revisions
   // While it is full, an applied() that adds to the backlog serves watchers until there is room, however long it takes.
   // To avoid that, apply nothing until catch_up() has made room. That waits for no stream and no read.
   bool backlog_full() const;

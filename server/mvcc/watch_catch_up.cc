@@ -20,6 +20,11 @@ WatchHub::Impl::Prev WatchHub::Impl::previous(const KeyRecord& r, const ColdReco
                                               std::optional<KeyRecord>& prev, Position& at) const {
   if (!r.tombstone() && r.create == r.position.main) return Prev::kNone;
   auto position = keyspace->previous(r.key, r.position);
+  // Only spared watchers get here for a compacted revision.
+  if (const int64_t before = r.position.main - 1; spared > 0 && before >= retained_from &&
+                                                  before < keyspace->compact_revision() &&
+                                                  keyspace->history_limits().floor_above(r.key, {}, before) == 0)
+    position = keyspace->position_at(r.key, before);
   if (!position) return Prev::kNone;
   at = *position;
   prev = keyspace->memory_record(r.key, at);
@@ -38,8 +43,9 @@ void WatchHub::Impl::process_record(Step& step, const KeyRecord& record, Match&&
   Position prev_at;
   match(record.key, [&](Watcher* w) {
     if (record.position < w->cursor || !wants(*w, record)) return;
-    if (w->prev_kv && !state) state = previous(record, step.values, encoded.prev, prev_at);
-    if (w->prev_kv && *state == Prev::kMissing) {
+    const bool wants_prev = w->prev_kv && (w->spared || record.position.main > keyspace->compact_revision());
+    if (wants_prev && !state) state = previous(record, step.values, encoded.prev, prev_at);
+    if (wants_prev && *state == Prev::kMissing) {
       request_record(step, record.key, prev_at);
       if (!w->blocked) {
         w->blocked = true;
@@ -49,7 +55,7 @@ void WatchHub::Impl::process_record(Step& step, const KeyRecord& record, Match&&
       return;
     }
     if (w->blocked) return;
-    const Bytes& event = encoded.get(w->prev_kv);
+    const Bytes& event = encoded.get(wants_prev);
     step.bytes += event.size();
     deliver(*w, record, event, encoded.take_memory());
   });

@@ -80,6 +80,9 @@ struct WatchHub::Impl {
   std::set<StreamId> progress_waiting;  // streams with an unanswered progress request
   std::vector<Watcher*> touched;        // watchers that match the entry being applied
   int64_t compact_revision = -1;
+  bool may_retain = false;
+  size_t spared = 0;          // number of watchers with that flag
+  int64_t retained_from = 0;  // They need the state at this revision, and all later ones.
   size_t watchers = 0;
   size_t not_live = 0;  // number of unsynced watchers
   uint64_t events_total = 0;
@@ -135,6 +138,8 @@ struct WatchHub::Impl {
     if (w.state == State::kRunnable) runnable.erase(w.sequence);
     w.state = state;
     if (state == State::kLive) {
+      w.started_behind = false;
+      spared -= std::exchange(w.spared, false);
       add_live(w);
       --not_live;
       --w.stream->not_live;
@@ -170,6 +175,7 @@ struct WatchHub::Impl {
       list.erase(std::find(list.begin(), list.end(), &w));
     }
     --watchers;
+    spared -= std::exchange(w.spared, false);
     watcher_bytes -= watcher_memory(w.key, w.end);
     partial_memory -= w.partial_memory;
   }
@@ -201,6 +207,7 @@ struct WatchHub::Impl {
   void offer_event(const Event& event);  // queues the event for the matching synced watchers
   void applied(const ApplyResult& result);
   void demote_affected(const ApplyResult& result);  // marks watchers as unsynced if a very large entry affects them
+  void spare_cursors(int64_t compacted_before);
   void cancel_compacted();
   int64_t compacted_at(const Watcher& w) const;  // the compaction revision if `w` needs compacted events, otherwise 0
   void cancel_if_compacted(Watcher& w);

@@ -34,6 +34,8 @@ struct Watcher {
   uint64_t read = 0;  // the ID of the disk read in state kReading
   // Set if many synced watchers share this key range. Their events are then queued and sent in limited batches.
   WatchFanOut<Watcher>::Group* group = nullptr;
+  bool started_behind = false;   // It has not caught up since it was created in the past.
+  bool spared = false;           // It may read compacted revisions (WatchHub::enable_retention).
   bool sent_since_tick = false;  // if set, the next periodic progress notification is skipped
   // These fields are scratch state while WatchHub processes one Raft entry or one batch of queued or past events.
   bool listed = false, blocked = false;  // listed: in WatchHub's list of affected watchers; blocked: needs a disk read

@@ -124,15 +124,37 @@ TEST(Watch, AnEmptyKeyMeansTheSmallestOne) {
 }
 
 TEST(Watch, NumbersOfWatchersAreBounded) {
-  WatchFixture w({}, {.watchers_per_stream_max = 2, .watchers_max = 3});
-  for (int i = 0; i < 3; ++i) w.watch("a");
-  EXPECT_EQ(w.take_messages(), "0@1 created; 1@1 created; -1@1 created canceled (etcdserver: too many watchers)");
+  WatchFixture w({}, {.watchers_max = 3});
+  for (int i = 0; i < 2; ++i) w.watch("a");
+  EXPECT_EQ(w.take_messages(), "0@1 created; 1@1 created");
   w.stream = w.hub.open_stream();
   w.watch("a");
   w.watch("a");
   EXPECT_EQ(w.take_messages(), "0@1 created; -1@1 created canceled (etcdserver: too many watchers)");
   w.hub.close_stream(w.stream);
   EXPECT_EQ(w.hub.stats().watchers, 2u);
+}
+
+TEST(Watch, ACompactionWaitsForAWatcherThatAFullStreamHasPutBehind) {
+  for (const bool in_time : {true, false}) {
+    WatchFixture w({}, {.stream_bytes_max = 1});
+    w.hub.enable_retention();
+    w.watch("a", "", 0, true);
+    for (const char* value : {"1", "2", "3", "4"}) w.apply(put("a", value));
+    w.watch("a", "", 2);  // It has never been up to date.
+    w.apply(CompactRequest{5});
+    ASSERT_TRUE(w.hub.retained_revision().has_value());
+    if (!in_time) w.hub.end_retention();
+    std::string seen;
+    for (int i = 0; i < 10; ++i) {
+      seen += w.take_messages();
+      for (const HistoryRead& read : w.hub.catch_up(100)) w.complete_read(read);
+    }
+    EXPECT_EQ(seen.find("a=3[2]") != std::string::npos, in_time) << seen;
+    EXPECT_EQ(seen.find("0@0 canceled compacted 5") == std::string::npos, in_time) << seen;
+    EXPECT_NE(seen.find("1@0 canceled compacted 5"), std::string::npos) << seen;
+    EXPECT_FALSE(w.hub.retained_revision().has_value());
+  }
 }
 
 TEST(Watch, ThePastIsReplayedThenItJoins) {

@@ -335,7 +335,7 @@ TEST_F(BadInput, WrongMessageFraming) {
 }
 
 TEST_F(BadInput, HeadersTooLarge) {
-  start();
+  start({.header_bytes_max = 16 << 10});
   RawPeer peer(dial());
   std::string block = grpc_headers("/t.S/Echo");
   for (int i = 0; i < 5; ++i) block += hpack({{"x-fill", std::string(4000, 'f')}});
@@ -410,6 +410,19 @@ TEST_F(BadInput, ResetsTooFast) {
   EXPECT_LT(stream, 210u);
   EXPECT_EQ(server->stats().calls_open, 0u);
   others_are_served();
+}
+
+TEST_F(BadInput, ResetsOfAnsweredStreamsAreNotLimited) {
+  start({.resets_per_second_max = 10, .resets_burst_max = 100});
+  RawPeer peer(dial());
+  peer.send(kHello);
+  for (uint32_t stream = 1; stream < 1000; stream += 2) {
+    peer.send(whole_call(stream, "/t.S/Echo"));
+    loop.settle();
+    peer.send(frame(kReset, 0, stream, number(8)));
+  }
+  EXPECT_EQ(goaway_code(peer.received), -1);
+  EXPECT_EQ(echoes, 500);
 }
 
 TEST_F(BadInput, ControlFramesTooFast) {

@@ -609,7 +609,8 @@ void Client::Impl::keepalive() {
   } else if (now - last_read >= options.ping_interval &&
              (options.ping_without_calls || calls_open > 0 || called_since_read)) {
     ping_sent = now;
-    (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, nullptr);
+    (void)(options.ping_with_settings ? nghttp2_submit_settings(h2, NGHTTP2_FLAG_NONE, nullptr, 0)
+ : nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, nullptr));
     mark_dirty();
   }
 }

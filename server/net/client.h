@@ -33,6 +33,8 @@ struct ClientOptions {
   io::Nanos ping_interval = 0;  // 0 = none
   io::Nanos ping_timeout = 20 * io::kSecond;
   bool ping_without_calls = true;
+  // Sends an empty SETTINGS frame in place of a PING. A server must acknowledge both, but limits only the rate of pings.
+  bool ping_with_settings = false;
 };
 
 using Metadata = std::vector<std::pair<std::string, std::string>>;

@@ -67,6 +67,11 @@ Connection::~Connection() {
   core_.stats.buffer_bytes -= buffer_bytes_;
 }
 
+bool Connection::has_certificate() const {
+  const auto* tls = dynamic_cast<const tls::Stream*>(stream_.get());
+  return tls && tls->peer().verified;
+}
+
 void Connection::count_buffers() {
   const size_t bytes = out_.size() + (session_ ? session_->buffer_bytes() : 0);
   if (bytes > buffer_bytes_) core_.unchecked_bytes += bytes - buffer_bytes_;
@@ -253,6 +258,7 @@ void Connection::abort(const Status& reason) {
 
 void Connection::drain() {
   if (state_ == State::kSniffing) return abort(unavailable("server stopped"));
+  busy_at_drain_ = busy() || !out_.empty();
   drain_session();
 }
 

@@ -29,6 +29,8 @@ class Connection final : public io::StreamHandler {
   io::Nanos quiet_until() const;  // as Session's
   void drain();
   void drain_session();
+  // During a drain: whether a request is open, or its client may not have read the whole response yet.
+  bool busy() const { return !dead() && (busy_at_drain_ || (state_ == State::kSession && session_->busy())); }
   void abort(const Status& reason);  // close now, without last words
   // Another protocol from here on. The session that was is destroyed at the end of the turn: it may be the caller.
   void replace_session(std::unique_ptr<Session> next);
@@ -42,6 +44,7 @@ class Connection final : public io::StreamHandler {
   const std::string& peer_address() const { return peer_address_; }
   std::string local_address() const { return stream_ ? stream_->local_address() : std::string(); }
   bool secure() const { return secure_; }  // TLS
+  bool has_certificate() const;
   const std::string& peer_common_name() const { return peer_common_name_; }
   void pause_reading(bool paused) { stream_->pause_reading(paused); }
   io::Nanos last_read() const { return last_read_; }
@@ -97,6 +100,7 @@ class Connection final : public io::StreamHandler {
   bool blocked_ = false;  // the socket is full
   bool closing_ = false;  // linger once out_ is empty
   bool dropped_ = false;
+  bool busy_at_drain_ = false;
   bool moved_ = false;  // to a reactor; it still counts as open
   io::Nanos opened_;
   io::Nanos last_read_;

@@ -42,7 +42,7 @@ bool is_grpc_content_type(std::string_view type) {
 }  // namespace
 
 Status err_too_much_input() {
-  return Status(Code::kResourceExhausted, "too many bytes of unfinished requests on this connection");
+  return Status(Code::kResourceExhausted, "fairlead: the unfinished requests of this connection do not fit into memory; send fewer at a time");
 }
 
 CallObserver* GrpcCall::observer() const { return session_->connection().router().observer(); }
@@ -276,7 +276,7 @@ void GrpcCall::on_data(std::string_view bytes, bool last_frame) {
     held_.append(bytes);
   } else {
     deliver(bytes);
-    if (session_ && !last_frame) consume(bytes.size() - held_.size());
+    if (session_ && !last_frame) consume(bytes.size() - held_.size(), reader_.between_messages() ? 0 : reader_.announced_bytes());
   }
   if (!session_) return;
   account_held(before);

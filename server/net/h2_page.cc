@@ -100,7 +100,7 @@ std::string H2HttpRequest::take_body() {
 void H2HttpRequest::on_data(std::string_view bytes, bool /*last_frame*/) {
   if (done()) return discard(bytes.size());
   body_.append(bytes);
-  consume(bytes.size());
+  consume(bytes.size(), body_.size());
   session_->held(static_cast<ptrdiff_t>(bytes.size()));
   bool too_large = body_.size() > session_->core().options.http_body_bytes_max;
   if (!too_large && !session_->over_held()) return;
@@ -154,6 +154,7 @@ void H2HttpRequest::dispatch() {
   request.peer_address = session_->connection().peer_address();
   request.secure = true;
   request.peer_common_name = session_->connection().peer_common_name();
+  request.has_certificate = session_->connection().has_certificate();
   Link* link = session_->connection().link();
   if (!link) return session_->connection().router().http()(std::move(request), std::make_unique<Reply>(*this));
   if (!relay_) relay_ = std::make_shared<PageRelay>(*link, *this, std::make_unique<Reply>(*this));

@@ -65,8 +65,11 @@ struct H2Callbacks {
     return 0;
   }
 
-  static void end_of_input(H2Stream* stream) {
-    if (stream) visit(*stream, [](auto& it) { it.on_end_of_input(); });
+  static void end_of_input(H2Session& s, H2Stream* stream) {
+    if (!stream) return;
+    const int32_t stream_id = stream->stream_id();
+    visit(*stream, [](auto& it) { it.on_end_of_input(); });
+    s.input_.on_input_ended(stream_id);
   }
 
   static int frame_recv(nghttp2_session*, const nghttp2_frame* frame, void* user) {
@@ -77,11 +80,11 @@ struct H2Callbacks {
         GrpcCall* call = s.headers_call_;
         s.headers_call_ = nullptr;
         H2Stream* stream = call ? &s.start_request(*call) : s.stream_of(frame->hd.stream_id);
-        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(stream);
+        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s, stream);
         break;
       }
       case NGHTTP2_DATA:
-        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s.stream_of(frame->hd.stream_id));
+        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s, s.stream_of(frame->hd.stream_id));
         break;
       case NGHTTP2_PING:
         s.on_ping(*frame);
@@ -276,6 +279,7 @@ bool H2Session::stalled(io::Nanos now) const {
 
 Status H2Session::sweep(io::Nanos now) {
   const ServerOptions& o = core_.options;
+  input_.sweep();
   if (draining_ && !final_goaway_) {  // the client did not answer our ping within a sweep
     final_goaway_ = true;
     nghttp2_submit_goaway(h2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h2_), NGHTTP2_NO_ERROR,
@@ -296,7 +300,7 @@ Status H2Session::sweep(io::Nanos now) {
 }
 
 io::Nanos H2Session::quiet_until() const {
-  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty()) return 0;
+  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty() || input_.has_waiting()) return 0;
   io::Nanos interval = core_.options.ping_interval;
   return interval > 0 ? connection_.last_read() + interval : INT64_MAX;
 }
@@ -347,8 +351,14 @@ bool H2Session::allow_control_frame(const nghttp2_frame_hd& head) {
     case NGHTTP2_DATA:
       if (head.length > 0 || (head.flags & NGHTTP2_FLAG_END_STREAM)) return true;
       break;
-    case NGHTTP2_RST_STREAM:
-      return resets_.allow(core_.loop.now(), o.resets_per_second_max, o.resets_burst_max);
+    case NGHTTP2_RST_STREAM: {  // This is how clients end a watch or a keep-alive that has been answered.
+      const H2Stream* stream = stream_of(head.stream_id);
+      return stream == nullptr || stream->answered() ||
+             resets_.allow(core_.loop.now(), o.resets_per_second_max, o.resets_burst_max);
+    }
+    case NGHTTP2_PING:  // gRPC clients ping after each response to estimate the bandwidth.
+      if (std::exchange(may_measure_bandwidth_, false)) return true;
+      break;
     default:
       break;
   }
@@ -427,7 +437,9 @@ void H2Session::close_stream(H2Stream& stream) {
   --streams_open_;
   --core_.stats.calls_open;
   nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), nullptr);
+  const int32_t stream_id = stream.stream_id();
   visit(stream, [](auto& it) { it.detach(); });
+  input_.on_input_ended(stream_id);
 }
 
 void H2Session::set_rank(const H2Stream& stream, Rank rank) {

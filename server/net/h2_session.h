@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "server/net/connection.h"
+#include "server/net/h2_input.h"
 #include "server/net/server_core.h"
 
 namespace fairlead::net {
@@ -40,6 +41,7 @@ class H2Session final : public Session {
   bool stalled(io::Nanos now) const override;
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
+  bool busy() const override { return streams_open_ > 0; }
   void drain() override;
   void lost(const Status& reason) override;
 
@@ -53,7 +55,11 @@ class H2Session final : public Session {
   bool over_queue(const CallOrRequest& stream) const {
     return is_over_queue(core_.options, queued_, [&] { return stream.may_be_long(); });
   }
-  void held(ptrdiff_t delta) { held_ += static_cast<size_t>(delta); }
+  InputWindows& input() { return input_; }
+  void held(ptrdiff_t delta) {
+    held_ += static_cast<size_t>(delta);
+    core_.input_bytes += static_cast<size_t>(delta);
+  }
   bool over_held() const { return held_ > core_.options.connection_partial_bytes_max; }
   void wait_for_room(ServerCall& call) { waiting_.push_back({call.ref(), nullptr}); }
   void wait_for_room(std::shared_ptr<H2HttpRequest> page) { waiting_.push_back({CallRef(), std::move(page)}); }
@@ -65,7 +71,7 @@ class H2Session final : public Session {
     if (bytes > kInOrderReplyBytes) [[unlikely]]
       send_in_order(stream);
   }
-  void on_data_sent() { ping_strikes_reset_ = true; }
+  void on_data_sent() { ping_strikes_reset_ = may_measure_bandwidth_ = true; }
   void go_away(uint32_t error, std::string_view text);  // and close
 
  private:
@@ -92,6 +98,7 @@ class H2Session final : public Session {
   Core& core_;
   Connection& connection_;
   nghttp2_session* h2_ = nullptr;
+  InputWindows input_{core_, connection_, h2_};
   OutQueue* filling_ = nullptr;  // during fill()
   bool fill_stopped_ = false;
   H2Stream* streams_ = nullptr;  // open ones
@@ -107,6 +114,7 @@ class H2Session final : public Session {
   io::Nanos last_ping_ = 0;  // of the client
   int ping_strikes_ = 0;
   bool ping_strikes_reset_ = true;
+  bool may_measure_bandwidth_ = false;  // Data was sent since the client's last ping.
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool draining_ = false, final_goaway_ = false, closing_ = false, goaway_sent_ = false;
   bool settings_said_ = false;

@@ -29,6 +29,7 @@ class H2Stream {
 
   bool is_http_request() const { return kind_ == Kind::kHttpRequest; }
   int32_t stream_id() const { return stream_id_; }
+  bool answered() const { return head_sent_; }
   bool reset_after_end() const { return reset_after_end_; }
 
   MessageQueue out;              // response data that has not been sent yet
@@ -71,7 +72,10 @@ class H2Stream {
     std::swap(path_, from.path_);
   }
 
-  void consume(size_t bytes) { nghttp2_session_consume_stream(session_->h2(), stream_id_, bytes); }
+  // `unfinished_bytes` is the size of the request that is still arriving, as far as it is known.
+  void consume(size_t bytes, size_t unfinished_bytes = 0) {
+    session_->input().consume(stream_id_, bytes, unfinished_bytes > kLargeRequestBytes);
+  }
 
   // --- response
   // Submits the headers of a response whose body comes from Derived::read_data().

@@ -31,6 +31,7 @@ struct HttpRequest {
   std::string peer_address;
   bool secure = false;           // came over TLS
   std::string peer_common_name;  // as ServerCall::peer_common_name
+  bool has_certificate = false;  // The client has presented a verified certificate, with or without a name.
 
   std::string_view header(std::string_view lower_case_name) const;  // first value, empty if absent
   // Values of one query parameter, percent-decoded, in order.

@@ -138,6 +138,7 @@ class Http1Session final : public Session {
   bool stalled(io::Nanos) const override { return false; }  // a full socket is the connection's to see
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
+  bool busy() const override { return reply_ != nullptr || request_since_ != 0; }
   void drain() override;
   void lost(const Status& reason) override;
 
@@ -331,6 +332,7 @@ HttpRequest Http1Session::take_request() {
   request.peer_address = connection_.peer_address();
   request.secure = connection_.secure();
   request.peer_common_name = connection_.peer_common_name();
+  request.has_certificate = connection_.has_certificate();
   return request;
 }
 

@@ -20,6 +20,7 @@ Reactor::Reactor(Core& server, io::Thread& thread)
   thread_.run_and_wait([this] {
     world_ = {.loop = &thread_.loop(), .workers = &thread_.workers(), .log = server_.world.log};
     core_.emplace(world_, server_.options);
+    core_->congested = server_.congested;
     core_->check_memory = [] {};  // The event loop checks it; see on_input().
     connections_.emplace(*core_);
     hook_ = core_->loop.add_turn_hook([this] {
@@ -152,7 +153,7 @@ void Reactor::collect_stats() {
   std::lock_guard lock(stats_mutex_);
   for (auto field : {&S::connections_dropped, &S::calls_open, &S::calls_total, &S::http_requests_total,
                      &S::received_bytes, &S::sent_bytes, &S::queued_bytes, &S::unread_bytes, &S::buffer_bytes,
-                     &S::goaways_too_many_pings, &S::goaways_calm, &S::reads_throttled})
+                     &S::goaways_too_many_pings, &S::goaways_calm, &S::reads_throttled, &S::requests_delayed})
     server_.stats.*field += published_.*field - std::exchange(collected_.*field, published_.*field);
 }
 

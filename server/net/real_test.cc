@@ -3,6 +3,7 @@
 
 #include <sys/resource.h>
 
+#include "server/io/real/process_stats.h"
 #include "server/io/real/world.h"
 #include "server/net/client.h"
 #include "server/net/server.h"
@@ -70,7 +71,7 @@ TEST_F(Real, ThousandsOfIdleConnections) {
   getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   setrlimit(RLIMIT_NOFILE, &files);
-  size_t count = std::min<size_t>(10'000, (files.rlim_cur - 200) / 2);
+  size_t count = std::min<size_t>(10'000, (io::descriptor_limits().accepted - 300) / 2);
   std::string address = listen("127.0.0.1:0");
   std::vector<std::unique_ptr<io::Stream>> idle;
   struct Silent final : io::StreamHandler {

@@ -18,6 +18,13 @@ namespace {
 constexpr size_t kFreeCallsMax = 4096;
 }
 
+void ServerOptions::fit_to_memory(uint64_t memory_bytes, int64_t streams) {
+  constexpr uint64_t kBytesPerStream = 16 << 10, kPartialBytesMin = 16 << 20;
+  connection_partial_bytes_max = std::max<uint64_t>({kPartialBytesMin, memory_bytes / 2, 4 * message_bytes_max});
+  const uint64_t fitting = std::clamp<uint64_t>(memory_bytes / kBytesPerStream, concurrent_streams_max, INT32_MAX);
+  concurrent_streams_max = static_cast<uint32_t>(std::min<int64_t>(streams, static_cast<int64_t>(fitting)));
+}
+
 CallPool::~CallPool() {
   for (GrpcCall* call : free_) delete call;
 }
@@ -122,6 +129,7 @@ struct Server::Impl {
   Impl(io::World& world, ServerOptions options);
   ~Impl();
   void accept(std::unique_ptr<io::Stream> stream, Router& router, std::string peer_common_name = {});
+  bool refuses(size_t open);
   size_t connection_count() const;
   const ServerStats& stats();
   void turn();
@@ -138,6 +146,7 @@ struct Server::Impl {
   ConnectionSet connections{core};
   std::function<void()> on_drained;
   MemoryGuard* memory = nullptr;
+  io::RateLimit refusal_log;
   uint64_t hook = 0;
   bool stats_collected = false;  // from the reactors, in this iteration
 };
@@ -157,11 +166,21 @@ Server::Impl::~Impl() {
 }
 
 void Server::Impl::accept(std::unique_ptr<io::Stream> stream, Router& router, std::string peer_common_name) {
-  if (connection_count() >= core.options.connections_max || core.draining || (memory && !memory->admits_connection())) {
-    if (!core.draining) ++core.stats.connections_refused;
-    return;  // closed
+  if (core.draining || refuses(connection_count())) return;  // closed
+  if (memory && !memory->admits_connection()) {
+    ++core.stats.connections_refused;
+    return;
   }
   connections.add(std::move(stream), router, std::move(peer_common_name));
+}
+
+bool Server::Impl::refuses(size_t open) {
+  if (open < core.options.connections_max) return false;
+  ++core.stats.connections_refused;
+  if (core.world.log && refusal_log.allow(core.loop.now(), 1, 1))
+    core.world.log->warn("refused a connection: the remaining file descriptors are reserved; raise the limit of open files",
+                         {{"connections", open}});
+  return true;
 }
 
 size_t Server::Impl::connection_count() const {
@@ -265,7 +284,7 @@ Result<std::string> Server::listen(const std::string& address, Router& router, t
 }
 
 void Server::serve(std::unique_ptr<io::Stream> accepted, Router& router, const tls::ListenOptions& tls) {
-  if (impl_->core.draining) return;
+  if (impl_->core.draining || impl_->refuses(impl_->connection_count() + tls_stats().open)) return;
   impl_->handshakes.accept(
       std::move(accepted), tls,
       [impl = impl_.get(), &router, &tls](std::unique_ptr<io::Stream> stream, const tls::Peer& peer) {
@@ -291,6 +310,15 @@ void Server::close_connections_gracefully() {
   impl_->connections.close_gracefully();
   for (const auto& reactor : impl_->core.reactors) reactor->close_gracefully();
   impl_->core.ask_for_turn();
+}
+
+bool Server::idle() {
+  return impl_->largest_connections([](const Connection& c) -> size_t { return c.busy(); }).empty();
+}
+
+void Server::set_congested(bool congested) {
+  std::atomic<bool>& flag = *impl_->core.congested;
+  if (flag.load(std::memory_order_relaxed) != congested) flag.store(congested, std::memory_order_relaxed);
 }
 
 void Server::set_memory_guard(MemoryGuard* guard) { impl_->memory = guard; }

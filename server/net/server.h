@@ -35,17 +35,19 @@ struct ServerOptions {
   // --- gRPC
   size_t message_bytes_max = 2 * 1024 * 1024;   // one request message; etcd: max-request-bytes + 512 KiB
   uint32_t concurrent_streams_max = 16 * 1024;  // per connection
-  size_t header_bytes_max = 16 * 1024;          // of one request, names and values and 32 a field (RFC 9113, 6.5.2)
+  size_t header_bytes_max = 64 * 1024;          // of one request, names and values and 32 a field (RFC 9113, 6.5.2)
   uint32_t stream_window_bytes = 256 * 1024;    // what a client may send on a stream ahead of us
   uint32_t connection_window_bytes = 2 * 1024 * 1024;
   // Unread answers of one connection: above it, further calls wait undecided until the client has
   // read; those that have short answers (MayBeLong) above twice as much.
   size_t connection_queue_bytes_max = 16 * 1024 * 1024;
-  // Unfinished request messages of one connection: above it the stream that asks for more is
-  // refused.
-  size_t connection_partial_bytes_max = 16 * 1024 * 1024;
+  // While unfinished requests take more than this on one thread, each connection receives its large ones in turn.
+  size_t input_bytes_max = 16 * 1024 * 1024;
+  // Clients may send the first window of each stream without asking. Above this total for one connection, the stream
+  // that adds to it is refused.
+  size_t connection_partial_bytes_max = 64 * 1024 * 1024;
   bool measure_handling = false;          // fills MethodStats::handling_buckets
-  uint32_t resets_per_second_max = 1000;  // RST_STREAM by the client (CVE-2023-44487); 0 = no limit
+  uint32_t resets_per_second_max = 1000;  // of streams without a response (CVE-2023-44487); 0 = no limit
   uint32_t resets_burst_max = 10000;
   // SETTINGS, PRIORITY, empty DATA frames; of a WebSocket: pings, pongs, empty frames; 0 = no limit
   uint32_t control_frames_per_second_max = 1000;
@@ -69,11 +71,14 @@ struct ServerOptions {
   // --- both
   io::Nanos first_bytes_timeout = 60 * io::kSecond;  // for the bytes that tell the protocol
   io::Nanos write_stall_timeout = 60 * io::kSecond;  // a client that takes nothing of what waits for it is dropped
-  size_t connections_max = 65536;
+  size_t connections_max = 65536;  // including TLS handshakes
   size_t tls_fresh_max = tls::kTlsFreshMax;  // see tls/handshakes.h
   size_t tls_begun_max = tls::kTlsBegunMax;
   // HTTP/2 connections are spread over these threads, and raw protocols use the first. They must outlive the server.
   std::vector<io::Thread*> io_threads;
+
+  // Sets the limits of one connection that only protect the memory. `streams` is --max-concurrent-streams.
+  void fit_to_memory(uint64_t memory_bytes, int64_t streams);
 };
 
 struct ServerStats {
@@ -95,6 +100,7 @@ struct ServerStats {
   uint64_t connections_shed = 0;  // closed because the memory was exhausted
   uint64_t goaways_too_many_pings = 0;
   uint64_t goaways_calm = 0;  // resets or control frames too fast
+  uint64_t requests_delayed = 0;  // large requests that had to wait for their turn
   uint64_t reads_throttled = 0;  // An I/O thread paused a connection because the event loop was behind.
 };
 
@@ -129,6 +135,8 @@ class Server {
   // finish; `done` runs when the last connection is closed. A caller that cannot wait for ever
   // calls stop().
   void drain(std::function<void()> done);
+  // During a drain: whether only connections without requests are left, whose clients have not closed them yet.
+  bool idle();
   // Sends GOAWAY, and closes WebSockets and HTTP/1.1 connections after their responses. New ones are still accepted.
   void close_connections_gracefully();
   // Ends every call with kUnavailable and closes everything now.
@@ -138,6 +146,8 @@ class Server {
   // slow readers hold at least half as much. Returns how many.
   size_t drop_slow_readers(size_t bytes);
 
+  // While it is set, large requests wait for flow control, because the owner has enough of them to process.
+  void set_congested(bool congested);
   void set_memory_guard(MemoryGuard* guard);  // null: none
 
   const ServerStats& stats() const;

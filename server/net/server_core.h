@@ -1,6 +1,7 @@
 // What the sessions of one server share. Inside of net.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -58,6 +59,8 @@ struct Core {
   std::function<void()> check_memory;  // may close any connection, so no session may be running
   size_t unchecked_bytes = 0;          // growth of the buffers since then
   std::vector<std::shared_ptr<Reactor>> reactors;  // empty in a reactor's own Core
+  size_t input_bytes = 0;  // of the HTTP/2 requests on this loop that have not been handed to their methods
+  std::shared_ptr<std::atomic<bool>> congested = std::make_shared<std::atomic<bool>>();  // shared with the reactors
   bool draining = false;
   io::Nanos last_flush = -1;
   io::RateLimit tls_on_plain_log;
@@ -81,6 +84,7 @@ class Session {
   virtual Status sweep(io::Nanos now) = 0;        // about once a second; an error closes
   // No sweep before that would do or find anything, as long as the connection is not flushed. 0: look each time.
   virtual io::Nanos quiet_until() const = 0;
+  virtual bool busy() const { return false; }  // A request is open.
   virtual void drain() = 0;
   virtual void lost(const Status& reason) = 0;  // the connection is gone: cancel everything
 };

@@ -5,7 +5,7 @@ fairlead_library(fairlead_node
   SOURCES memory_check.cc memory_monitor.cc space_monitor.cc stages.cc
   SOURCES node.cc
   SOURCES change_feed.cc role_changes.cc timelines.cc
-  SOURCES peer_calls.cc peer_gate.cc proposals.cc publisher.cc
+  SOURCES peer_calls.cc peer_gate.cc progress_monitor.cc proposals.cc publisher.cc
   SOURCES range_stream.cc read_barrier.cc reads.cc recovery.cc removal.cc
   SOURCES repair.cc replica.cc roster.cc snapshot_install.cc snapshot_receiver.cc snapshot_senders.cc
   SOURCES start_guard.cc users.cc v2_store.cc version_monitor.cc watches.cc

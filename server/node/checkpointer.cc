@@ -71,9 +71,11 @@ void Checkpointer::maybe_checkpoint() {
   if (!due() || applier_.paused() || replica_.keyspace().applying() ||
       replica_.state().applied() > replica_.raft->durable_index())
     return;
-  const bool compacted = !replica_.keyspace().compaction_pending();
+  const mvcc::Keyspace& keyspace = replica_.keyspace();
+  const bool compacted =
+      !keyspace.compaction_pending() && keyspace.lowest_pin().value_or(INT64_MAX) >= keyspace.compact_revision();
   const storage::CheckpointArgs args = freeze();
-  if (defragment_ == Defragment::kWanted && compacted) defragment_ = Defragment::kFrozen;
+  if (defragment_ == Defragment::kWanted && !keyspace.compaction_pending()) defragment_ = Defragment::kFrozen;
   running_ = true;
   wanted_ = false;
   FAILPOINT(beforeCommit);

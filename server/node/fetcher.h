@@ -9,9 +9,9 @@
 
 namespace fairlead::node {
 
-constexpr size_t kFetchesAtOnceMax = 64;          // leaves worker capacity for other jobs
-constexpr size_t kFetchesWaitingMax = 32 * 1024;  // queued in addition to the running fetches
-constexpr size_t kScanRecords = 64;               // a fetch this large is a scan, and evicts nothing from the cache
+constexpr size_t kFetchesAtOnceMax = 64;        // leaves worker capacity for other jobs
+constexpr size_t kFetchesWaitingMax = 150'000;  // queued in addition to the running fetches
+constexpr size_t kScanRecords = 64;             // a fetch this large is a scan, and evicts nothing from the cache
 
 class Fetcher {
  public:

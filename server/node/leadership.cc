@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 
 #include "base/planted.h"
 #include "base/text.h"
@@ -71,8 +72,62 @@ void Leadership::finish_moves(MemberId leader) {
                       : Status(Code::kUnknown, "etcdserver: request timed out, leader transfer took too long"));
 }
 
+void Leadership::start() {
+  constexpr int kMissedTicksMax = 5;
+  peer_calls_.set_handler(kCallUnfitToLead, [this](const PeerCall& call, std::string_view) {
+    unfit_until_[call.from] = replica_.now() + kMissedTicksMax * replica_.config.heartbeat_interval;
+  });
+}
+
+// A follower counts as slow much earlier than a leader, so that an overloaded cluster does not pass leadership around.
+void Leadership::tick(io::Nanos apply_delay) {
+  std::erase_if(unfit_until_, [now = replica_.now()](const auto& entry) { return entry.second <= now; });
+  if (preparing_to_stop_ || apply_delay > replica_.config.election_timeout / 4) announce_unfit();
+  if (replica_.raft->is_leader() && apply_delay > replica_.config.election_timeout && !PLANTED(kSlowLeaderStays))
+    hand_over_because_slow(apply_delay);
+}
+
+void Leadership::announce_unfit() {
+  for (const auto& [id, member] : replica_.state().members())
+    if (id != replica_.id() && !member.is_learner) peer_calls_.notify(id, kCallUnfitToLead, {});
+}
+
+MemberId Leadership::fit_successor() const {
+  std::vector<MemberId> unfit;
+  unfit.reserve(unfit_until_.size());
+  for (const auto& [id, until] : unfit_until_) unfit.push_back(id);
+  return replica_.raft->transfer_candidate(unfit);
+}
+
+// Proposals wait during a transfer, so one that has failed is not repeated at once.
+void Leadership::hand_over_because_slow(io::Nanos apply_delay) {
+  constexpr int kPauseInElectionTimeouts = 5;
+  if (replica_.now() < next_slow_transfer_) return;
+  const MemberId to = fit_successor();
+  if (!to || !replica_.transport->connected(to) || !replica_.raft->transfer_leader(to).is_ok()) return;
+  next_slow_transfer_ = replica_.now() + kPauseInElectionTimeouts * replica_.config.election_timeout;
+  ++replica_.stats.slow_leader_transfers;
+  replica_.logger().warn(
+      "transferring leadership because this member applies entries too slowly; check its disk",
+      {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}, {"delay-ms", apply_delay / io::kMillisecond}});
+}
+
+void Leadership::prepare_to_stop(std::function<void()> done) {
+  preparing_to_stop_ = true;
+  announce_unfit();
+  replica_.schedule_iteration();
+  if (!replica_.raft->transferee() && !hand_over()) return replica_.post(std::move(done));
+  // Losing leadership without a successor ends no transfer.
+  const auto once = [pending = std::make_shared<std::function<void()>>(std::move(done))] {
+    if (*pending) std::exchange(*pending, nullptr)();
+  };
+  replica_.after(replica_.config.election_timeout, once);
+  moves_.emplace_back(replica_.raft->transferee(), [this, once](const Status&) { replica_.post(once); });
+}
+
 bool Leadership::hand_over() {
-  const MemberId to = replica_.raft->is_leader() ? replica_.raft->transfer_candidate() : MemberId();
+  MemberId to = fit_successor();
+  if (!to || !replica_.transport->connected(to)) to = replica_.raft->transfer_candidate();
   if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return false;
   replica_.logger().info("transferring leadership before shutdown",
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});

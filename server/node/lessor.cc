@@ -101,11 +101,13 @@ void Lessor::tick() {
   replica_.after_about(kLeaseTick, [this] { tick(); });
   if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping || replica_.gated) return;
   if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
-    // The leases may have expired only because this process was paused. Renewals that queued up meanwhile are served in
-    // the same read barrier round, and a deposed leader revokes nothing. The timers keep running during a pause,
+    // The leases may have expired only because this process was paused. Renewals that queued up meanwhile arrive before
+    // the leader is confirmed, and a deposed leader revokes nothing. The timers keep running during a pause,
     // because otherwise dead clients would hold their locks for longer.
     auto end_leases = [this] {
       if (!replica_.raft->is_leader() || replica_.stopping) return;
+      if (!PLANTED(kRenewalNotAwaited))
+        for (int64_t id : renewing_) clock_.postpone(id, now_ms());
       for (int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
         ++replica_.stats.leases_expired;
         proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
@@ -116,7 +118,7 @@ void Lessor::tick() {
                                    });
       }
     };
-    barrier_.wait([this, end_leases](const Status& status) {
+    barrier_.confirm_leader([this, end_leases](const Status& status) {
       if (status.is_ok()) replica_.post(end_leases);
     });
   }
@@ -190,32 +192,47 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone resp
 // but one may be elected immediately afterwards. That leader restarts every lease with its TTL plus an election
 // timeout, which covers a renewal answered up to an election timeout after `asked`. After that, the caller must retry.
 void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone done) {
-  barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
+  const auto waiting = renewing_.insert(renewing_.end(), id);
+  barrier_.wait([this, id, waiting, asked = replica_.now(), done = std::move(done)](const Status& status) {
+    renewing_.erase(waiting);
+    if (status.is_ok() && is_recent(asked)) return renew(id, done);
+    // The client has asked in time, and will ask again.
+    if (!PLANTED(kRenewalNotAwaited)) clock_.postpone(id, now_ms());
     if (!status.is_ok()) return done(status, 0);
-    if (Status s = replica_.state().replication().check_primary(); !s.is_ok())
-      return PLANTED(kDemotedRenews) ? done(Status(), 2) : done(s, 0);
-    if (replica_.now() - asked > replica_.config.election_timeout) return done(err_leader_changed(), 0);
-    FAILPOINT(beforeCheckpointInLeaseRenew);
-    mvcc::LeaseClock::Renewal renewal = clock_.renew(id, now_ms());
-    switch (renewal.state) {
-      case mvcc::LeaseClock::Renewal::State::kRenewed:
-        ++replica_.stats.leases_renewed;
-        return done(Status(), renewal.ttl);
-      case mvcc::LeaseClock::Renewal::State::kNotFound:
-        return done(Status(), 0);
-      case mvcc::LeaseClock::Renewal::State::kNotLeader:
-        return done(err_leader_changed(), 0);
-      case mvcc::LeaseClock::Renewal::State::kCheckpointed:
-        return checkpoint({{id, 0}}, [this, id, done](const Status& taken_back) {
-          if (!taken_back.is_ok()) return done(taken_back, 0);
-          keep_alive_on_leader(id, done);
-        });
-      case mvcc::LeaseClock::Renewal::State::kRevoking:
-        break;
-    }
-    // The revocation has been proposed. Wait for its outcome, which takes a few seconds at most.
-    replica_.after(kRevokingRetry, [this, id, done] { keep_alive_on_leader(id, done); });
+    // Applying was slow. A second barrier would be just as late, but only the proof of leadership has to be recent.
+    barrier_.confirm_leader([this, id, again = replica_.now(), done](const Status& confirmed) {
+      if (!confirmed.is_ok()) return done(confirmed, 0);
+      is_recent(again) ? renew(id, done) : done(err_leader_changed(), 0);
+    });
   });
+}
+
+void Lessor::renew(int64_t id, const KeepAliveDone& done) {
+  if (Status s = replica_.state().replication().check_primary(); !s.is_ok())
+    return PLANTED(kDemotedRenews) ? done(Status(), 2) : done(s, 0);
+  FAILPOINT(beforeCheckpointInLeaseRenew);
+  mvcc::LeaseClock::Renewal renewal = clock_.renew(id, now_ms());
+  switch (renewal.state) {
+    case mvcc::LeaseClock::Renewal::State::kRenewed:
+      ++replica_.stats.leases_renewed;
+      return done(Status(), renewal.ttl);
+    case mvcc::LeaseClock::Renewal::State::kNotFound:
+      return done(Status(), 0);
+    case mvcc::LeaseClock::Renewal::State::kNotLeader:
+      return done(err_leader_changed(), 0);
+    case mvcc::LeaseClock::Renewal::State::kCheckpointed: {
+      const auto waiting = renewing_.insert(renewing_.end(), id);
+      return checkpoint({{id, 0}}, [this, id, waiting, done](const Status& taken_back) {
+        renewing_.erase(waiting);
+        if (!taken_back.is_ok()) return done(taken_back, 0);
+        keep_alive_on_leader(id, done);
+      });
+    }
+    case mvcc::LeaseClock::Renewal::State::kRevoking:
+      break;
+  }
+  // The revocation has been proposed. Wait for its outcome, which takes a few seconds at most.
+  replica_.after(kRevokingRetry, [this, id, done] { keep_alive_on_leader(id, done); });
 }
 
 // The caller needs read permission for all of the lease's keys. The response itself is checked, because it may contain

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -53,6 +54,8 @@ class Lessor {
   void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);  // replicates (ID, TTL) pairs
   void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
   void keep_alive_on_leader(int64_t id, KeepAliveDone done);
+  bool is_recent(io::Nanos asked) const { return replica_.now() - asked <= replica_.config.election_timeout; }
+  void renew(int64_t id, const KeepAliveDone& done);
   void time_to_live_until(int64_t id, bool keys, io::Nanos deadline, TimeToLiveDone respond);
   bool should_retry(const Status& status, io::Nanos deadline) const;
   void time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done);
@@ -65,7 +68,8 @@ class Lessor {
   ReadBarrier& barrier_;
   PeerCalls& peer_calls_;
   SpaceMonitor& space_;
-  mvcc::LeaseClock clock_;  // tracks expiry on the leader
+  mvcc::LeaseClock clock_;       // tracks expiry on the leader
+  std::list<int64_t> renewing_;  // the leases whose renewals wait for a read barrier
 };
 
 }  // namespace fairlead::node

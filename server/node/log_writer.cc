@@ -33,6 +33,7 @@ void LogWriter::submit(const raft::Ready& ready) {
 
 void LogWriter::on_durable(raft::WriteSeq upto) {
   while (!in_flight_.empty() && in_flight_.front().first <= upto) in_flight_.pop_front();
+  ++completed_;
   FAILPOINT(raftAfterSave);
   replica_.marks.durable(upto, replica_.now());
   replica_.raft->log_durable(PLANTED(kDurableTooFar) && !in_flight_.empty() ? in_flight_.back().first : upto);

@@ -155,6 +155,7 @@ void Node::housekeeping() {
   // A compaction waits for the checkpoint earlier than writes do, so that it does not stall them.
   bool more = !checkpointer_.behind(2) && applier_.compact_some();
   more |= replica_->keyspace().trim_histories(kCompactKeysPerIteration);
+  more |= replica_->keyspace().pack_keys(kCompactKeysPerIteration);
   more |= replica_->keyspace().trim_cache(kCacheChunksPerIteration);
   watches_.read_history();
   more |= watches_.hub().catching_up() && !installing();
@@ -214,6 +215,8 @@ void Node::tick() {
   replica_->last_tick =
       late < replica_->config.heartbeat_interval ? replica_->last_tick + replica_->config.heartbeat_interval : now;
   replica_->raft->tick();
+  progress_.tick();
+  leadership_.tick(progress_.apply_delay());
   proposals_.tick();
   barrier_.tick();
   peer_calls_.tick();
@@ -279,6 +282,7 @@ Result<std::unique_ptr<Node>> Node::open(const io::World& world, Config config) 
 Node::Node(std::unique_ptr<Replica> replica)
     : replica_(std::move(replica)),
       log_writer_(*replica_),
+      progress_(*replica_, log_writer_),
       peer_calls_(*replica_),
       proposals_(*replica_),
       memory_(*replica_, proposals_),
@@ -312,7 +316,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       corruption_(*replica_, barrier_, peer_calls_, hasher_, v2_, alarms_),
       membership_(*replica_, proposals_, barrier_, peer_calls_, roster_, checkpointer_),
       replacer_(*replica_, membership_),
-      leadership_(*replica_, roster_),
+      leadership_(*replica_, roster_, peer_calls_),
       versions_(*replica_, proposals_, roster_, checkpointer_),
       timelines_(*replica_, proposals_, versions_),
       publisher_(*replica_, proposals_),
@@ -370,6 +374,7 @@ void Node::start() {
   roster_.connect();
   iteration_hook_ = replica_->world.loop->add_turn_hook([this] { iterate(); });
   schedule_tick();
+  leadership_.start();
   histories_.start();
   membership_.start();
   lessor_.start();

@@ -31,6 +31,7 @@
 #include "server/node/memory_monitor.h"
 #include "server/node/peer_calls.h"
 #include "server/node/peer_gate.h"
+#include "server/node/progress_monitor.h"
 #include "server/node/proposals.h"
 #include "server/node/publisher.h"
 #include "server/node/read_barrier.h"
@@ -80,6 +81,8 @@ class Node {
   void set_on_removed(std::function<void()> on_removed) { removal_.set_on_removed(std::move(on_removed)); }
   void on_published(std::function<void()> callback) { publisher_.on_published(std::move(callback)); }
   void start();
+  // Hands leadership over, and continues to serve requests until stop(). Call it after start().
+  void prepare_to_stop(std::function<void()> done) { leadership_.prepare_to_stop(std::move(done)); }
   // Orderly: hands leadership over, writes a checkpoint and a durable mark. Requests end with kUnavailable.
   void stop(std::function<void()> done);
   // A connection on the peer port that begins with peer_magic().
@@ -122,6 +125,7 @@ class Node {
   // For metrics, pages and the simulator.
   const Proposals& proposals() const { return proposals_; }
   const MemoryMonitor& memory() const { return memory_; }
+  const ProgressMonitor& progress() const { return progress_; }
   const Reads& reads() const { return reads_; }
   const Watches& watches() const { return watches_; }
   const V2Store& v2() const { return v2_; }
@@ -153,6 +157,7 @@ class Node {
   bool is_learner() const;
   bool published() const { return publisher_.published(); }
   bool ready() const { return published() && !replica_->stopping; }
+  bool draining() const { return leadership_.preparing_to_stop(); }
   bool installing() const { return replica_->install.switching; }  // a snapshot; nothing is applied meanwhile
   // Where the time of the request went whose callback runs right now; nothing outside of one.
   std::optional<Stages> stages() const;
@@ -182,6 +187,7 @@ class Node {
   // Each knows only those above it. The few calls upwards go through hooks, which the constructor sets.
   const std::unique_ptr<Replica> replica_;
   LogWriter log_writer_;
+  ProgressMonitor progress_;
   PeerCalls peer_calls_;
   Proposals proposals_;
   MemoryMonitor memory_;

@@ -25,6 +25,7 @@ enum CallKind : uint8_t {
   // Notifications have no reply. Their values are even, so older releases ignore them as replies to unknown calls.
   kCallStarts = 32,        // payload: the sender's record of process startups, to detect stale data directories
   kCallOtherHistory = 34,  // the leader tells a member to exit; the payload describes how their Raft logs diverge
+  kCallUnfitToLead = 36,   // repeated on each tick while the sender is stopping or applies entries late
 };
 
 // An incoming call.

@@ -102,7 +102,7 @@ void Proposals::submit() {
       return it->second.leader_only;
     });
     for (uint64_t id : dropped) fail(id, err_leader_changed());
-    if (queue_.empty() || replica_.raft->leader().value == 0) return;
+    if (queue_.empty() || replica_.raft->leader().value == 0 || replica_.now() < forward_at_) return;
   }
   if (group_commit_.should_wait()) return;
   // Use half of the leader's limit for uncommitted data, so that smaller batches cannot starve this one.
@@ -135,6 +135,7 @@ void Proposals::submit() {
 // Proposals that only a leader may make are not retried: the decision may be outdated in another term.
 void Proposals::retry_submitted() {
   retried_at_ = replica_.now();
+  forward_at_ = refusals_ = 0;
   forwarded_.clear();
   std::vector<uint64_t> queued(queue_.begin(), queue_.end());
   std::sort(queued.begin(), queued.end());
@@ -154,6 +155,13 @@ void Proposals::retry_submitted() {
 void Proposals::on_forwarded(const raft::ProposeReply& reply) {
   auto it = forwarded_.find(reply.id);
   if (it == forwarded_.end()) return;
+  // A leader that applies slowly refuses batches for a while, and each attempt sends the whole batch again.
+  constexpr int kImmediateRetries = 8, kPauseMsMax = 100;
+  refusals_ = reply.error == raft::ProposeError::kTooMuchPending ? std::min(refusals_ + 1, kPauseMsMax) : 0;
+  if (refusals_ > kImmediateRetries) {
+    forward_at_ = replica_.now() + (refusals_ - kImmediateRetries) * io::kMillisecond;
+    replica_.after(forward_at_ - replica_.now(), [this] { replica_.schedule_iteration(); });
+  }
   if (reply.error != raft::ProposeError::kNone) {
     for (auto p = it->second.rbegin(); p != it->second.rend(); ++p)
       if (pending_.contains(*p)) queue_.push_front(*p);

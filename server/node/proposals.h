@@ -2,6 +2,7 @@
 // to Raft as one batch, which a follower forwards to the leader.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -16,7 +17,7 @@
 
 namespace fairlead::node {
 
-constexpr size_t kProposalsMax = 50'000;  // accepted and not yet completed
+constexpr size_t kProposalsMax = 120'000;  // accepted and not yet completed
 constexpr size_t kProposalBytesMax = 256 << 20;
 constexpr size_t kProposeBatchBytesMax = 8 << 20;  // per iteration; the rest waits for the next
 
@@ -56,6 +57,8 @@ class Proposals {
   size_t pending_bytes() const { return pending_bytes_; }
   // While pending_bytes() exceeds `bytes`, only small entries that add no data are accepted (deletes, alarms).
   void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
+  // Whether clients should wait before they send more large writes.
+  bool congested() const { return pending_bytes_ > std::min(client_bytes_max_, kProposalBytesMax) / 4; }
   bool awaits(const state::Envelope& entry) const {  // whether a local request is waiting for this entry
     return entry.proposer == replica_.id() && pending_.contains(entry.request);
   }
@@ -87,7 +90,9 @@ class Proposals {
   std::map<raft::ForwardId, std::vector<uint64_t>> forwarded_;  // not yet accepted or rejected by the leader
   uint64_t retried_ = 0;
   io::Nanos retried_at_ = 0;
-  std::string payload_;  // reused, so that a put allocates only its entry
+  int refusals_ = 0;          // consecutive batches for which the leader had no room
+  io::Nanos forward_at_ = 0;  // No batch is forwarded earlier.
+  std::string payload_;       // reused, so that a put allocates only its entry
 };
 
 }  // namespace fairlead::node

@@ -29,6 +29,15 @@ void ReadBarrier::wait(Done ready) {
   new_reads_.push_back(std::move(ready));
 }
 
+void ReadBarrier::confirm_leader(Done done) {
+  if (replica_.stopping) return replica_.post([done = std::move(done)] { done(err_stopped()); });
+  const ReadId id = replica_.raft->read();
+  if (confirmations_.empty() || confirmations_.back().id != id)
+    confirmations_.push_back({id, replica_.now() + replica_.config.request_timeout(), 0, std::nullopt, {}});
+  confirmations_.back().waiting.push_back(std::move(done));
+  replica_.schedule_iteration();
+}
+
 Status ReadBarrier::check_role(const Status& waited, bool serializable) const {
   if (!waited.is_ok() || PLANTED(kStandbyServesLinearizable)) return waited;
   RETURN_IF_ERROR(replica_.check_gate());
@@ -58,6 +67,10 @@ void ReadBarrier::on_read_index(const raft::ReadReady& ready) {
     batch.index = ready.index;
     batch.confirmed_at = replica_.now();
   }
+  for (; !confirmations_.empty() && confirmations_.front().id <= ready.read_id; confirmations_.pop_front())
+    replica_.post([waiting = std::move(confirmations_.front().waiting)] {
+      for (const Done& done : waiting) done(Status());
+    });
 }
 
 void ReadBarrier::release() {
@@ -88,6 +101,8 @@ void ReadBarrier::tick() {
     ++replica_.stats.slow_read_indexes;
   }
   waiting_ -= late.size();
+  for (; !confirmations_.empty() && confirmations_.front().deadline <= replica_.now(); confirmations_.pop_front())
+    for (Done& done : confirmations_.front().waiting) late.push_back(std::move(done));
   for (Done& done : late) done(err_timeout());
 }
 
@@ -95,6 +110,8 @@ void ReadBarrier::fail_all(const Status& reason) {
   std::vector<Done> all = std::move(new_reads_);
   new_reads_.clear();
   for (Batch& batch : batches_)
+    for (Done& done : batch.waiting) all.push_back(std::move(done));
+  for (Batch& batch : std::exchange(confirmations_, {}))
     for (Done& done : batch.waiting) all.push_back(std::move(done));
   batches_.clear();
   waiting_ = 0;

@@ -18,6 +18,8 @@ class ReadBarrier {
 
   // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
+  // Like wait(), but `done` runs as soon as a quorum has confirmed the leader, whatever has been applied.
+  void confirm_leader(Done done);
   // Adds the check of the cluster's role to the result of a wait() for a client's read.
   Status check_role(const Status& waited, bool serializable) const;
   // Runs the permission check `check`. If the check fails, it is repeated after a wait(), because this member may not
@@ -43,6 +45,7 @@ class ReadBarrier {
   Replica& replica_;
   std::vector<Done> new_reads_;
   std::deque<Batch> batches_;  // ordered by deadline
+  std::deque<Batch> confirmations_;
   size_t waiting_ = 0;
 };
 

@@ -253,8 +253,9 @@ void SpaceMonitor::alarm_tick() {
   const bool has_space =
       !free_space_.low() && well_below(memory_.data().total(), memory_.data_max()) &&
       (replica_.config.quota_bytes < 0 || well_below(state::quota_usage(replica_.keyspace()), quota_bytes()));
-  if (!has_space && !free_space_.low()) purge_tombstones();
-  if (!has_space || replica_.config.auto_disarm_delay <= 0 ||
+  // Deleted keys may leave just enough memory to clear the alarm, which the next writes would raise again.
+  if ((!has_space || memory_.data().total() > memory_.data_max() / 2) && !free_space_.low()) purge_tombstones();
+  if (!has_space || purge_proposed_ || replica_.config.auto_disarm_delay <= 0 ||
       !replica_.state().alarms().any(state::AlarmType::kNoSpace)) {
     below_quota_since_ = 0;
     return;

@@ -53,6 +53,7 @@ struct Stats {
   uint64_t proposals_repeated = 0;   // entries that were in the log before, or came too late, and were left out
   uint64_t leader_changes_seen = 0;
   uint64_t elections_won = 0;
+  uint64_t slow_leader_transfers = 0;
   uint64_t read_indexes_failed = 0;
   uint64_t slow_applies = 0;
   uint64_t cold_reads = 0;   // values fetched from segments for a reply or an apply

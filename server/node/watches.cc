@@ -66,12 +66,36 @@ void Watches::on_role_changed() {
   for (const auto& [stream, sink] : sinks_) sink->on_role_changed();
 }
 
+// The compaction has taken effect for all other readers. Only freeing its revisions waits.
+void Watches::update_pin() {
+  const std::optional<int64_t> wanted = hub_.retained_revision();
+  if (wanted == pinned_revision_) return;
+  if (std::exchange(pinned_revision_, wanted)) {
+    replica_.keyspace().unpin(pin_);
+    replica_.world.loop->cancel_timer(pin_timer_);
+    replica_.schedule_iteration();
+  }
+  if (!wanted) return;
+  pin_ = replica_.keyspace().pin_compacted(*wanted);
+  pin_timer_ = replica_.after(kCompactionDelayMax, [this] {
+    hub_.end_retention();
+    update_pin();
+  });
+}
+
+void Watches::end_history_reads() {
+  history_reads_.cancel_callbacks();
+  hub_.end_retention();
+  update_pin();
+}
+
 void Watches::before_state_replaced(const state::State& next) {
   replica_.stats.watchers_continued += hub_.stats().watchers;
   hub_.continue_on(&next.keyspace());
 }
 
 void Watches::deliver() {
+  update_pin();
   if (!hub_.has_output()) return;
   const io::Nanos began = replica_.now_precise();
   std::array<uint64_t, WatchSendStats::kKinds> sent{};

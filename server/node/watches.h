@@ -4,6 +4,7 @@
 
 #include <array>
 #include <map>
+#include <optional>
 #include <string_view>
 
 #include "base/lifetime.h"
@@ -14,6 +15,7 @@
 namespace fairlead::node {
 
 constexpr size_t kHistoryRecordsPerIteration = 4000;
+constexpr io::Nanos kCompactionDelayMax = 30 * io::kSecond;  // for watchers that have fallen behind
 
 // Receives a watch stream's batches, once per loop iteration. Only the client or a shutdown closes a stream.
 class WatchSink {
@@ -25,7 +27,7 @@ class WatchSink {
 
 class Watches {
  public:
-  Watches(Replica& replica, ReadBarrier& barrier) : replica_(replica), barrier_(barrier) {}
+  Watches(Replica& replica, ReadBarrier& barrier) : replica_(replica), barrier_(barrier) { hub_.enable_retention(); }
 
   mvcc::StreamId open(WatchSink* sink);
   void close(mvcc::StreamId stream);
@@ -40,17 +42,21 @@ class Watches {
   const mvcc::WatchHub& hub() const { return hub_; }
 
   void schedule_progress();  // starts the timer for periodic progress notifications
-  void on_applied(const mvcc::ApplyResult& result) { hub_.applied(result); }
+  void on_applied(const mvcc::ApplyResult& result) {
+    hub_.applied(result);
+    update_pin();
+  }
   void on_role_changed();
   void read_history();  // called once per loop iteration
   void deliver();       // called once per loop iteration
   void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }  // in bytes
   // Called when a snapshot replaces the keyspace. Watchers then read missed events from `next`, the new state.
-  void end_history_reads() { history_reads_.cancel_callbacks(); }
+  void end_history_reads();
   void before_state_replaced(const state::State& next);
 
  private:
   Status check(const state::Caller& caller, const mvcc::WatchCreateRequest& request) const;
+  void update_pin();
   void count_sends(double seconds, const std::array<uint64_t, WatchSendStats::kKinds>& sent, uint64_t events);
   void read_records(const mvcc::HistoryRead& read);  // reads individual revisions from disk
   void scan_records(const mvcc::HistoryRead& read);  // reads a range of revisions from disk
@@ -60,6 +66,9 @@ class Watches {
   ReadBarrier& barrier_;  // waits for a ReadIndex
   mvcc::WatchHub hub_{&replica_.keyspace(), replica_.config.watch_limits};
   std::map<mvcc::StreamId, WatchSink*> sinks_;
+  std::optional<int64_t> pinned_revision_;
+  mvcc::Keyspace::Pin pin_ = 0;
+  io::TimerId pin_timer_ = 0;
   Lifetime history_reads_;  // canceled when the keyspace is replaced
 };
 

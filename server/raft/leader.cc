@@ -1,7 +1,9 @@
 // What a leader does: propose, send, count, commit; reads, membership, transfer.
 #include <algorithm>
+#include <tuple>
 
 #include "base/check.h"
+#include "base/planted.h"
 #include "server/raft/raft.h"
 
 namespace fairlead::raft {
@@ -120,6 +122,11 @@ Proposed Raft::propose(std::vector<Bytes> data) {
   if (self->uncommitted_bytes > 0 && self->uncommitted_bytes + bytes > options_.uncommitted_bytes_max) {
     return {.error = ProposeError::kTooMuchPending};
   }
+  // Entries stay in memory until they are applied here, however fast the followers commit them.
+  const size_t unapplied_max = std::max(options_.uncommitted_bytes_max, options_.memory_bytes_max);
+  if (log_.memory_bytes() > unapplied_max && log_.bytes_between(applied_ + 1, commit_) > unapplied_max &&
+      !PLANTED(kSlowLeaderUnbounded))
+    return {.error = ProposeError::kTooMuchPending};
   dirty_ = true;
   self->uncommitted_bytes += bytes;
   Index first = log_.last_index() + 1;
@@ -163,6 +170,7 @@ void Raft::on_propose(const Message& m, Propose& p) {
 // nothing about the others: the shell does not make up for missed ticks, so they have the rest of the timeout to answer.
 void Raft::tick_leader() {
   auto& self = std::get<Leader>(state_);
+  for (Progress& peer : self.peers) ++peer.silent_ticks;
   if (self.transferee && ++self.transfer_elapsed >= options_.election_ticks) abort_transfer();
   if (++election_elapsed_ >= options_.election_ticks) {
     election_elapsed_ = 0;
@@ -210,6 +218,7 @@ void Raft::on_append_reply(const Message& m, const AppendReply& r) {
   Progress* peer = find_peer(m.from);
   if (!peer) return;
   peer->active = true;
+  peer->silent_ticks = 0;
   peer->quiet_heartbeats = 0;
   note_read_ack(*peer, r.read_id);
   if (r.rejected) {
@@ -266,6 +275,7 @@ void Raft::on_heartbeat_reply(const Message& m, const HeartbeatReply& r) {
   Progress* peer = find_peer(m.from);
   if (!peer) return;
   peer->active = true;
+  peer->silent_ticks = 0;
   note_read_ack(*peer, r.read_id);
 }
 
@@ -329,14 +339,20 @@ MemberId Raft::transferee() const {
   return self ? self->transferee : MemberId();
 }
 
-MemberId Raft::transfer_candidate() const {
+MemberId Raft::transfer_candidate(const std::vector<MemberId>& excluded) const {
   const Progress* best = nullptr;
   auto* self = std::get_if<Leader>(&state_);
   if (!self) return MemberId();
+  const auto is_connected = [this](const Progress& peer) {
+    return std::binary_search(connected_.begin(), connected_.end(), peer.id);
+  };
+  const auto rank = [&](const Progress& peer) {
+    return std::tuple(is_connected(peer), peer.silent_ticks <= kQuietHeartbeatsMax * options_.heartbeat_ticks, peer.match);
+  };
   for (const Progress& peer : self->peers) {
-    bool up = peer.active || std::binary_search(connected_.begin(), connected_.end(), peer.id);
-    if (peer.learner || peer.lost || !up) continue;
-    if (!best || peer.match > best->match) best = &peer;
+    if (peer.learner || peer.lost || !(peer.active || is_connected(peer)) || std::ranges::count(excluded, peer.id) != 0)
+      continue;
+    if (!best || rank(peer) > rank(*best)) best = &peer;
   }
   return best ? best->id : MemberId();
 }

@@ -70,6 +70,7 @@ struct Progress {
   bool reading = false;  // a ReadLogRequest is open
   bool active = true;    // heard from since the last quorum check
   bool lost = false;
+  uint32_t silent_ticks = 0;      // since any reply
   uint32_t quiet_heartbeats = 0;  // since the last answer to an Append
 
   void await(Index first, Index last);

@@ -60,7 +60,7 @@ struct Options {
   size_t message_bytes_max = size_t{1} << 20;       // entries of one Append
   size_t inflight_messages_max = 256;               // unacknowledged Appends per follower
   size_t inflight_bytes_max = size_t{16} << 20;     // and their entries' bytes
-  size_t uncommitted_bytes_max = size_t{64} << 20;  // beyond it the leader refuses proposals
+  size_t uncommitted_bytes_max = size_t{64} << 20;  // beyond it, or as much unapplied, the leader refuses proposals
   size_t apply_bytes_max = size_t{4} << 20;         // committed entries handed out and not yet applied()
   size_t memory_bytes_max = size_t{32} << 20;       // entries kept for slow followers once durable and applied
 };
@@ -201,8 +201,8 @@ class Raft {
   // transfer). Proposals are refused until it ends: by a new leader (soft state), or transfer_aborted after an election
   // timeout.
   Status transfer_leader(MemberId to);
-  // The best target of a transfer: the active voter that has most of the log; 0 = none.
-  MemberId transfer_candidate() const;
+  // The best target of a transfer: a voter that is connected, has replied lately, and has most of the log; 0 = none.
+  MemberId transfer_candidate(const std::vector<MemberId>& excluded = {}) const;
 
   // The own log write stalled beyond an election timeout: who does not lead does not campaign (a leader: tick_leader).
   void stalled();

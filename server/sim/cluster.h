@@ -220,6 +220,7 @@ class Cluster {
   std::function<void(const raft::Message&)> on_message;       // reached a member, for the first time
   std::function<void(const node::Node& by, const raft::Message&)> on_received;  // the same, before it is delivered
   std::function<void(size_t member, node::Config&)> adjust;   // the last word on how it starts
+  std::function<io::Nanos(size_t member)> background_delay;  // Checkpoints and the like start this much later.
   bool trace = false;
   // Messages between members, above their streams: with these chances each is lost, repeated, kept back.
   double message_loss = 0;
@@ -250,6 +251,7 @@ class Cluster {
   io::sim::Prng releases_;
   size_t oldest_ = kMembers;  // keeps the older program till all others have the newest; kMembers: none
   std::deque<WallClockLoop> loops_;  // one for each process that ever ran
+  std::vector<std::unique_ptr<io::Workers>> delayed_workers_;
   io::sim::SimWorld world_;  // goes first: its end destroys the nodes
 };
 

@@ -18,6 +18,7 @@
 #include "server/sim/old_copies.h"
 #include "server/sim/outside.h"
 #include "server/sim/raft_watch.h"
+#include "server/sim/slow_members.h"
 #include "server/sim/standbys.h"
 #include "server/sim/trials.h"
 #include "server/sim/v2_load.h"
@@ -556,6 +557,7 @@ SeedResult run_single_clusters(uint64_t seed, bool trace) {
     result.events += mishap.events();
   }
   if (result.wrong.empty()) run_failover_scenario(seed, trace, result);
+  if (result.wrong.empty() && seed % 16 == 5) run_slow_member_scenario(seed, trace, result);  // It writes megabytes.
   if (result.wrong.empty() && KeptVersions::runs_in(seed)) {
     KeptVersions kept(seed, trace, &result.counters);
     result.wrong = kept.run();

@@ -60,6 +60,8 @@ Testing the server and its tools:
                         100 bootstraps with a killed process, and simulated ones            5 min
       failpoints [NAME ...]
                         a panic and a delay at each failpoint (separate build)              10 min
+      heavy [--short] [NAME]
+                        heavy patterns of etcd's Go client on both servers; needs root      15 min; short 1 min
       memory [--short] [NAME]
                         members in control groups of 256 and 512 MiB; needs root            10 min; short 1 min
 

@@ -24,6 +24,7 @@ nightly_parts=(
   "kubernetes      test conformance kubernetes"
   "upgrade         test upgrade"
   "memory          test memory"
+  "heavy           test heavy"
   "bench           bench --quick --ignore-targets"
   "housekeeping    bench --quick --ignore-targets --contender Fairlead --only housekeeping --only large"
   "published       bench publish --quick"

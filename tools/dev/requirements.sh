@@ -97,6 +97,7 @@ test_requirements() {
       echo +root +clone debootstrap
       [[ "$* " != *' conda '* ]] || echo +conda
       ;;
+    heavy) echo +root @interop ;;
     histories) echo @build faketime ;;
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;

@@ -180,9 +180,13 @@ test_upgrade() {
 }
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
-cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,io_threads}_test.py "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,http_access,io_threads}_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
+heavy_jobs() {
+  go_own heavy/client "$root/build/heavy-client"
+  pytest_job heavy e2e/heavy "$@"
+}
 histories_jobs() { pytest_job histories e2e/replication/histories_test.py "$@"; }
 local_jobs() { pytest_job local e2e/local "$@"; }
 long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
@@ -244,6 +248,7 @@ test_external() {
   interop_jobs
   console_jobs pages_test
   memory_jobs --short
+  heavy_jobs --short
   pytest_job migration e2e/replication/{etcd,apiserver,primaries}_test.py
   histories_jobs
   commands_jobs --short
@@ -288,7 +293,7 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | console | dev | histories | long-running | memory | released | replication)
+    backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication)
       [ "$1" != histories ] || [ -n "${FAIRLEAD_SEED:-}" ] || export FAIRLEAD_SEEDS=${FAIRLEAD_SEEDS:-100}
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench

@@ -323,6 +323,11 @@ def test_the_other_side_speaks_tls_or_does_not(work, pki, program):
                              (f"127.0.0.1:{member.peer_port}", "is this a peer URL?")):
         explained([wanted], "get", "k", "--command-timeout=1s", "--endpoints", endpoint)
     assert call(CTL, "get", "k", "--endpoints", f"https://{secure}", "--cacert", tls.ca) == (0, b"", b"")
+    pki.issue("member", names="DNS:elsewhere.example")
+    member.stop()
+    member.start(f"--listen-client-urls=http://{plain},https://{secure}", *tls.server_flags())
+    wanted = 'only for "elsewhere.example"; use a name of the certificate'
+    explained([wanted], "get", "k", "--command-timeout=1s", "--endpoints", f"https://{secure}", "--cacert", tls.ca)
 
 
 COMPARISON = 'value("a") = "1"\n'

@@ -18,7 +18,7 @@ import time
 
 import pytest
 from ctl_support import CTL, add_member, ctl, repeating, send_many
-from harness import Cluster, Member, Process, b64, free_port, programs, run, unb64, wait_for
+from harness import Cluster, Member, Process, b64, free_port, free_ports, programs, run, unb64, wait_for
 
 ETCDCTL = programs.etcd("etcdctl")
 # What a busy machine may really have is not what these tests are about.
@@ -211,6 +211,17 @@ def test_certificates(work, pki):
     assert "expired 2 days ago" in json.dumps(out)
     pki.issue("m1", names="DNS:elsewhere.example")
     wait_for("the wrong name", lambda: "it is not valid for 127.0.0.1" in json.dumps(check()[2]))
+
+
+def test_wrong_peer_names_are_found_without_a_quorum(work, pki):
+    cluster = Cluster(work, 0, peer_tls=pki.issue("peer", names="DNS:elsewhere.example"))
+    for _ in range(2):
+        port, peer_port = next(pair for pair in itertools.pairwise(free_ports(10)) if pair[1] == pair[0] + 1)
+        cluster.new_member(port=port, peer_port=peer_port)
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster
+        member.spawn()
+    wait_for("the finding", lambda: "has the wrong peer certificate" in json.dumps(doctor(cluster.endpoints)[2]))
 
 
 class SlowDisk:

@@ -61,7 +61,7 @@ def test_fast_requests_are_not_logged(work):
 
 @pytest.mark.parametrize("flags, open_pages", [((), False), (("--enable-pprof",), True)])
 def test_slow_requests(work, flags, open_pages):
-    """/debug/requests: always with times; keys and addresses only where debug pages are asked for."""
+    """/debug/requests: always with times; keys and addresses only on the client port, with the debug pages."""
     m, metrics = start_debug(work, *flags)
     ctl(m.url, "put", "a-key", "v")
     for root in (m.url, metrics):
@@ -72,7 +72,7 @@ def test_slow_requests(work, flags, open_pages):
         for stage in ("receive_ns", "check_ns", "queue_ns", "raft_ns", "log_sync_ns", "apply_wait_ns", "apply_ns", "answer_ns"):
             assert stage in puts[0]
         assert puts[0]["raft_ns"] > 0 and puts[0]["log_sync_ns"] > 0, puts[0]
-        assert (b"a-key" in body) == open_pages
+        assert (b"a-key" in body) == (open_pages and root == m.url)
         code, page = http(root + "/debug/requests")
         assert code == 200 and b"<table>" in page and b"etcdserverpb.KV/Put" in page, page[:200]
 

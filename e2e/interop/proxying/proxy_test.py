@@ -325,6 +325,16 @@ def test_dial_keepalive(work, member):
     wait_for("the endpoint again", lambda: try_ctl(pings.address, "put", "a", "2"))
 
 
+def test_a_member_that_limits_pings_keeps_a_waiting_call(work):
+    member = start_member(work, "--grpc-keepalive-min-time=30s")
+    proxy = Proxy(work, member.address, "--dial-keepalive-time=1s")
+    watch = spawn_ctl(work, proxy.address, "watch", "a")
+    time.sleep(8)
+    assert member.metrics()["fairlead_connections_dropped_total"] == 0 and "too_many_pings" not in proxy.log()
+    member.put("a", "still connected")
+    watch.wait_for_log("still connected")
+
+
 def test_a_frozen_member_is_left_out_by_default(work, member, backend):
     endpoints = f"{member.address},{backend[0].address}"
     proxy, gateway = Proxy(work, endpoints), Gateway(work, endpoints)

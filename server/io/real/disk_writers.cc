@@ -8,6 +8,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -74,7 +75,7 @@ class ThreadWriter final : public LogWriter {
     return known;
   }
 
-  Status write_now(LogWrite& write) const {
+  Status write_now(LogWrite& write) {
     while (write.written < write.size) {
       iovec vector{write.data->data() + write.written, write.size - write.written};
       auto offset = static_cast<off_t>(write.offset + write.written);
@@ -82,6 +83,8 @@ class ThreadWriter final : public LogWriter {
       ssize_t n = rwf_dsync_ ? pwritev2(write.fd, &vector, 1, offset, RWF_DSYNC)
                              : pwrite(write.fd, vector.iov_base, vector.iov_len, offset);
       if (n < 0 && errno == EINTR) continue;
+      // A file system can reject the flag although the kernel knows it, as the volumes of gVisor do.
+      if (n < 0 && (errno == EOPNOTSUPP || errno == EINVAL) && rwf_dsync_.exchange(false)) continue;
       if (n < 0) return write_error(write, errno);
       if (n == 0) return write_error(write, EIO);
       write.written += static_cast<size_t>(n);
@@ -109,7 +112,7 @@ class ThreadWriter final : public LogWriter {
 
   RealLoop* loop_;
   const bool syncs_;
-  const bool rwf_dsync_;
+  std::atomic<bool> rwf_dsync_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // read and written on the loop only
   std::mutex mutex_;
   std::condition_variable wake_;

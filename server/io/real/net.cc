@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "server/io/real/address.h"
 #include "server/io/real/dial.h"
+#include "server/io/real/process_stats.h"
 #include "server/io/thread.h"
 
 namespace fairlead::io {
@@ -280,6 +281,7 @@ class RealListener final : public Listener, private RealLoop::Pollable {
   std::string address_;
   std::function<void()> on_close_;
   uint64_t handle_;
+  const uint64_t descriptors_max_ = descriptor_limits().accepted;
   TimerId resume_timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
@@ -296,6 +298,10 @@ void RealListener::on_poll(uint32_t) {
       else if (errno == EINTR || errno == ECONNABORTED)
         continue;
       return;
+    }
+    if (static_cast<uint64_t>(fd) >= descriptors_max_) {  // The kernel assigns the lowest free number.
+      close(fd);
+      return pause(EMFILE);
     }
     on_accept_(std::make_unique<RealStream>(loop_, fd, to_string(peer)));
   }

@@ -132,10 +132,18 @@ double cpus_max() {
 uint64_t memory_max_bytes(const std::string& own_groups, const std::string& mounted_at, uint64_t machine) {
   uint64_t smallest = machine;
   for (const std::string& directory : group_directories(own_groups, mounted_at, "memory")) {
-    for (const char* file : {"/memory.max", "/memory.limit_in_bytes"})
+    for (const char* file : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"})
       if (uint64_t limit = read_number((directory + file).c_str()); limit > 0) smallest = std::min(smallest, limit);
   }
   return smallest;
+}
+
+DescriptorLimits descriptor_limits() {
+  constexpr uint64_t kReserveMax = 4096;
+  rlimit limit{};
+  const uint64_t all = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? std::min<uint64_t>(limit.rlim_cur, INT32_MAX) : INT32_MAX;
+  const uint64_t reserve = std::min(all / 4, kReserveMax);
+  return {.clients = all - reserve, .accepted = all - reserve / 2};
 }
 
 uint64_t memory_max_bytes() {

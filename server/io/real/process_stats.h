@@ -27,6 +27,12 @@ uint64_t anonymous_memory_bytes();
 uint64_t memory_max_bytes();
 // The same for what /proc/self/cgroup says and groups that are mounted there.
 uint64_t memory_max_bytes(const std::string& own_groups, const std::string& mounted_at, uint64_t machine);
+// Connections must leave file descriptors for the data files, and those of clients must also leave some for peers.
+struct DescriptorLimits {
+  uint64_t clients = 0;   // the most client connections
+  uint64_t accepted = 0;  // No listener accepts a connection while this many descriptors are open.
+};
+DescriptorLimits descriptor_limits();
 // How many CPUs the process may use: the smallest of its affinity mask and the CPU quotas of its control groups.
 double cpus_max();
 double cpus_max(const std::string& own_groups, const std::string& mounted_at, double affinity);

@@ -32,6 +32,12 @@ TEST_F(MemoryMax, OfAUnitAndItsParentSlice) {
   EXPECT_EQ(seen("0::/system.slice/fairlead.service\n"), kGroup / 2);
 }
 
+TEST_F(MemoryMax, IncludesTheThrottlingLimit) {
+  limit("", "memory.max", std::to_string(kGroup));
+  limit("", "memory.high", std::to_string(kGroup / 2));
+  EXPECT_EQ(seen("0::/\n"), kGroup / 2);
+}
+
 TEST_F(MemoryMax, OfAContainer) {
   limit("", "memory.max", std::to_string(kGroup));
   EXPECT_EQ(seen("0::/\n"), kGroup);

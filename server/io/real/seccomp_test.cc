@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstring>
 #include <filesystem>
+#include <span>
 
 #include "base/os/write_back.h"
 #include "server/io/real/disk.h"
@@ -18,6 +19,11 @@
 namespace fairlead::io {
 namespace {
 
+bool install(std::span<sock_filter> program) {
+  sock_fprog filter{static_cast<unsigned short>(program.size()), program.data()};
+  return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
+}
+
 bool forbid(uint32_t call, uint32_t error = EPERM) {
   sock_filter program[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
@@ -25,18 +31,29 @@ bool forbid(uint32_t call, uint32_t error = EPERM) {
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error),
   };
-  sock_fprog filter{static_cast<unsigned short>(std::size(program)), program};
-  return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
+  return install(program);
+}
+
+// Like gVisor, it lets the probe for RWF_DSYNC pass, which writes at offset 0, and rejects the writes to the log.
+bool reject_flags_for_the_log() {
+  sock_filter program[] = {
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_pwritev2, 0, 2),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[3])),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EOPNOTSUPP),
+  };
+  return install(program);
 }
 
 enum : int { kGood = 0, kNoFilter = 10, kNoDisk, kWrongMode, kNoFile, kWriteFailed, kOtherContents, kErrorLost };
 
 int write_and_read(const std::string& path) {
-  if (!forbid(SYS_pwritev2) || !forbid(SYS_io_uring_setup)) return kNoFilter;
+  if (!forbid(SYS_io_uring_setup)) return kNoFilter;
   RealLoop loop;
   auto disk = RealDisk::create(&loop, LogIo::kAuto);
   if (!disk.is_ok()) return kNoDisk;
-  if ((*disk)->log_mode() != "pwrite-buffered") return kWrongMode;
   auto file = (*disk)->open(path, OpenMode::kLog);
   if (!file.is_ok()) return kNoFile;
   auto buffer = std::make_shared<AlignedBuffer>(kDiskBlockBytes);
@@ -48,6 +65,7 @@ int write_and_read(const std::string& path) {
   });
   loop.run();
   if (!written.is_ok()) return kWriteFailed;
+  if ((*disk)->log_mode() != "pwrite-buffered") return kWrongMode;
   std::string back(kDiskBlockBytes, 0);
   auto got = (*file)->read_at(kDiskBlockBytes, back);
   return got.is_ok() && back == std::string(kDiskBlockBytes, 'x') ? kGood : kOtherContents;
@@ -67,7 +85,15 @@ void expect_good_in_child(int (*test)(const std::string& path)) {
   EXPECT_EQ(WEXITSTATUS(status), kGood);
 }
 
-TEST(Seccomp, TheLogFallsBackToAllowedSystemCalls) { expect_good_in_child(write_and_read); }
+TEST(Seccomp, TheLogFallsBackToAllowedSystemCalls) {
+  expect_good_in_child(
+      [](const std::string& path) -> int { return forbid(SYS_pwritev2) ? write_and_read(path) : kNoFilter; });
+}
+
+TEST(Seccomp, TheLogFallsBackIfItsFileSystemRejectsSynchronousWrites) {
+  expect_good_in_child(
+      [](const std::string& path) -> int { return reject_flags_for_the_log() ? write_and_read(path) : kNoFilter; });
+}
 
 TEST(Seccomp, BackgroundWritesNeedNeitherPrioritiesNorWriteback) {
   expect_good_in_child([](const std::string& path) -> int {

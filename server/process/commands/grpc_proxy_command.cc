@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "server/io/real/process_stats.h"
 #include "server/net/server.h"
 #include "server/process/commands/proxy_process.h"
 #include "server/process/settings/tls_setup.h"
@@ -132,6 +133,7 @@ class GrpcProxyProgram {
     p.upstream.client.ping_interval = o.dial_keepalive_time_ms * io::kMillisecond;
     p.upstream.client.ping_timeout = o.dial_keepalive_timeout_ms * io::kMillisecond;
     p.upstream.client.ping_without_calls = o.permit_without_stream;
+    p.upstream.client.ping_with_settings = true;
     p.members = {o.advertise_client_url, o.resolver_prefix, o.resolver_ttl_seconds, host_name()};
     p.name_space = o.name_space;
     p.leasing_prefix = o.leasing_prefix;
@@ -144,9 +146,7 @@ class GrpcProxyProgram {
     const ProxyOptions& o = options_;
     net::ServerOptions s;
     s.message_bytes_max = std::max(kMessageBytesMin, static_cast<size_t>(o.max_send_bytes));
-    s.connection_partial_bytes_max = std::max(s.connection_partial_bytes_max, 4 * s.message_bytes_max);
-    s.concurrent_streams_max =
-        static_cast<uint32_t>(std::min<int64_t>(o.max_concurrent_streams, s.concurrent_streams_max));
+    s.fit_to_memory(io::memory_max_bytes(), o.max_concurrent_streams);
     s.ping_min_interval = o.grpc_keepalive_min_time_ms * io::kMillisecond;
     s.ping_interval = o.grpc_keepalive_interval_ms * io::kMillisecond;
     s.ping_timeout = o.grpc_keepalive_timeout_ms * io::kMillisecond;

@@ -25,7 +25,8 @@ constexpr uint32_t kPublicStreamsMax = 128;  // per connection
 
 // Anonymous clients can reach this port, and discovery requests are small.
 void limit_public_port(net::ServerOptions& server) {
-  server.message_bytes_max = server.http_body_bytes_max = server.http_header_bytes_max = kPublicRequestBytesMax;
+  server.message_bytes_max = server.http_body_bytes_max = server.http_header_bytes_max = server.header_bytes_max =
+      kPublicRequestBytesMax;
   server.concurrent_streams_max = std::min(server.concurrent_streams_max, kPublicStreamsMax);
 }
 
@@ -67,6 +68,7 @@ void set_memory_limits(const Options& options, server_member::Settings& settings
   net::ServerOptions& server = settings.client_server;
   server.tls_begun_max = plan.share(32, server.tls_begun_max * kHandshakeBytes) / kHandshakeBytes;
   server.tls_fresh_max = plan.share(32, server.tls_fresh_max * kAcceptedBytes) / kAcceptedBytes;
+  node.watch_limits.watchers_max = SIZE_MAX;  // Their memory is limited.
   settings.responses.bytes_max = std::max<size_t>(limit / 4, server_member::kResponseBudgetMin);
   settings.responses.txn_extra_bytes_max = 2 * settings.responses.bytes_max;
   settings.measure_memory = [](uint64_t trim_above) {
@@ -95,7 +97,7 @@ std::set<std::string> split_names(const std::string& list) {
 
 api::ApiOptions api_options(const Options& o) {
   api::ApiOptions a;
-  a.auth = {o.auth_token, static_cast<int>(o.bcrypt_cost)};
+  a.auth = {o.auth_token, static_cast<int>(o.bcrypt_cost), o.fairlead_certificate_sign_in};
   a.gateway_enabled = o.enable_grpc_gateway;
   a.gateway.legacy_errors = o.fairlead_gateway_legacy_errors;
   a.cors = split_names(o.cors);
@@ -168,9 +170,9 @@ net::ServerOptions client_options(const Options& o) {
   s.measure_handling = o.metrics == "extensive";
   s.message_bytes_max = static_cast<size_t>(o.max_request_bytes) + api::kGrpcOverheadBytes;
   s.http_body_bytes_max = 2 * s.message_bytes_max;  // as JSON, in base64
-  s.connection_partial_bytes_max = std::max(s.connection_partial_bytes_max, 4 * s.message_bytes_max);
-  s.concurrent_streams_max =
-      static_cast<uint32_t>(std::min<int64_t>(o.max_concurrent_streams, s.concurrent_streams_max));
+  s.fit_to_memory(io::memory_max_bytes(), o.max_concurrent_streams);
+  s.connections_max = io::descriptor_limits().clients;
+  s.tls_fresh_max = std::min(s.tls_fresh_max, s.connections_max / 2);
   s.ping_min_interval = o.grpc_keepalive_min_time_ms * io::kMillisecond;
   s.ping_interval = o.grpc_keepalive_interval_ms * io::kMillisecond;
   s.ping_timeout = o.grpc_keepalive_timeout_ms * io::kMillisecond;
@@ -195,9 +197,10 @@ Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls) {
 
 void complete_settings(const Options& options, server_member::Settings& settings) {
   settings.api = api_options(options);
-  settings.console = options.fairlead_console && options.enable_grpc_gateway
-                         ? server_member::ConsoleMode::kServicesAndPages
-                         : server_member::ConsoleMode::kServices;
+  settings.console =
+      options.fairlead_console && (options.enable_grpc_gateway || options.given.contains("fairlead-console"))
+          ? server_member::ConsoleMode::kServicesAndPages
+          : server_member::ConsoleMode::kServices;
   if (options.given.contains("enable-v2")) settings.api_v2.enabled = options.enable_v2;
   for (const Gate& gate : all_gates())
     settings.features.push_back({gate.name, gate.stage, gate_enabled(options.feature_gates, gate.name)});

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "base/url.h"
+#include "server/net/origin.h"
 #include "server/net/websocket.h"
 #include "server/proxy/common/upstream.h"
 #include "server/proxy/http/websocket_relay.h"
@@ -143,6 +144,7 @@ void HttpForward::handle(net::HttpRequest request, net::HttpReplyPtr reply) {
   auto owned = std::make_unique<Request>();
   Request& r = *owned;
   requests_.emplace(&r, std::move(owned));
+  net::prepare_origin_for_member(request);
   r.head_only = request.method == "HEAD";
   r.repeatable = r.head_only || request.method == "GET";
   r.blocks = is_one_of(last_segment(request.path), {"lock", "campaign"}) && request.path.starts_with("/v3");

@@ -1,0 +1,152 @@
+#include "server/sim/slow_members.h"
+
+#include <array>
+#include <functional>
+#include <string>
+
+#include "server/sim/cluster.h"
+
+namespace fairlead::sim {
+namespace {
+
+using io::kMillisecond;
+using io::kSecond;
+
+class SlowMemberScenario {
+ public:
+  SlowMemberScenario(uint64_t seed, bool trace, SeedResult& result)
+      : result_(result), prng_(seed ^ 0x510E), cluster_(seed, config(), &result.counters) {
+    cluster_.trace = trace;
+    if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
+    cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { fail("a member exited: " + g.why.to_string()); };
+    cluster_.background_delay = [this](size_t member) { return delays_[member]; };
+    cluster_.adjust = [](size_t, node::Config& config) {
+      config.recent_entries_bytes = kUnappliedBytesMax;
+      config.memory_bytes = 32 * kUnappliedBytesMax;
+      config.checkpoint_tail_bytes = kUnappliedBytesMax / 2;
+    };
+  }
+
+  void run() {
+    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
+    expect("the members did not form a cluster", [this] { return settled(); });
+    grant(kRenewedLease);
+    grant(kAbandonedLease);
+    if (ok()) prng_.chance(0.5) ? slow_down_leader() : slow_down_all();
+    delays_ = {};
+    load_until(cluster_.now() + 10 * kSecond, false);
+    expect("the cluster did not recover", [this] { return settled(); });
+    result_.hash ^= cluster_.world().scheduler().trace_hash();
+    result_.events += cluster_.world().scheduler().events_run();
+  }
+
+ private:
+  static constexpr int64_t kRenewedLease = 1, kAbandonedLease = 2, kTtl = 4;
+  static constexpr size_t kValueBytes = 96 << 10, kUnappliedBytesMax = 1 << 20;
+
+  static ClusterConfig config() {
+    ClusterConfig c;
+    c.election = 2 * kSecond;  // far above the slowest simulated sync
+    c.heartbeat = 200 * kMillisecond;
+    c.log_keep_bytes = 16 << 20;
+    c.log_first_segment_bytes = c.log_segment_bytes = 2 << 20;
+    c.checkpoint_log_bytes = 4 << 20;
+    return c;
+  }
+
+  void slow_down_leader() {
+    const auto slow = static_cast<size_t>(cluster_.leader());
+    delays_[slow] = prng_.between(5, 8) * kSecond;
+    load_until(cluster_.now() + 15 * kSecond, true);
+    if (ok() && cluster_.node(slow)->raft().is_leader()) fail("a slow leader did not hand over to a prompt follower");
+  }
+
+  void slow_down_all() {
+    delays_.fill(prng_.between(5, 6) * kSecond);
+    const Term before = cluster_.node(0)->raft().term();
+    load_until(cluster_.now() + 30 * kSecond, true);
+    if (ok() && cluster_.node(0)->raft().term().value > before.value + 2) fail("slow members passed leadership around");
+    if (ok() && cluster_.node(0)->keyspace().lease(kAbandonedLease)) {
+      load_until(cluster_.now() + 120 * kSecond, true,
+                 [this] { return !cluster_.node(0)->keyspace().lease(kAbandonedLease); });
+      if (ok() && cluster_.node(0)->keyspace().lease(kAbandonedLease))
+        fail("an abandoned lease did not expire under load");
+    }
+  }
+
+  // One client writes through every member in turn. Another one renews its lease again a second after each response.
+  void load_until(io::Nanos end, bool writes, const std::function<bool()>& done = [] { return false; }) {
+    for (; ok() && cluster_.now() < end && !done(); cluster_.world().run_for(200 * kMillisecond)) {
+      if (writes) write();
+      if (!is_renewing_ && cluster_.now() >= next_renewal_) renew();
+      for (size_t m = 0; m < kMembers; ++m) check(*cluster_.node(m));
+    }
+  }
+
+  void write() {
+    cluster_.in_turn(prng_.below(kMembers), [](node::Node& node) {
+      const std::string value(kValueBytes, 'v');
+      node.propose(mvcc::PutRequest{.key = "key", .value = value}, [](const Status&, const mvcc::ApplyResult*) {});
+    });
+  }
+
+  void renew() {
+    is_renewing_ = true;
+    cluster_.in_turn(prng_.below(kMembers), [this](node::Node& node) {
+      node.lessor().keep_alive(kRenewedLease, [this](const Status& status, int64_t ttl) {
+        if (status.is_ok() && ttl == 0) fail("a lease expired although it was being renewed");
+        is_renewing_ = false;
+        next_renewal_ = cluster_.now() + (status.is_ok() ? kSecond : 0);
+      });
+    });
+  }
+
+  // A leader may have accepted one limit's worth of uncommitted entries before those were committed.
+  void check(const node::Node& node) {
+    const uint64_t unapplied = node.raft().commit().value - node.applied().value;
+    if (node.raft().is_leader() && unapplied > 4 * kUnappliedBytesMax / kValueBytes)
+      fail("a leader holds " + std::to_string(unapplied) + " unapplied entries");
+  }
+
+  void grant(int64_t id) {
+    if (!ok()) return;
+    cluster_.in_turn(
+        0, [id](node::Node& node) { node.lessor().grant(id, kTtl, [](const Status&, const mvcc::ApplyResult*) {}); });
+    expect("a lease was not granted", [this, id] { return settled() && cluster_.node(0)->keyspace().lease(id); });
+  }
+
+  bool settled() {
+    if (cluster_.leader() < 0) return false;
+    const Index last = cluster_.node(static_cast<size_t>(cluster_.leader()))->raft().last_index();
+    for (size_t m = 0; m < kMembers; ++m)
+      if (const node::Node* node = cluster_.node(m); !node || !node->published() || node->applied() != last)
+        return false;
+    return true;
+  }
+
+  void expect(const char* otherwise, const std::function<bool()>& condition) {
+    for (const io::Nanos end = cluster_.now() + 120 * kSecond; ok() && !condition();
+         cluster_.world().run_for(20 * kMillisecond))
+      if (cluster_.now() > end) fail(otherwise);
+  }
+  void fail(const std::string& what) {
+    if (ok())
+      result_.wrong = "slow members, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
+  }
+  bool ok() const { return result_.wrong.empty(); }
+
+  SeedResult& result_;
+  io::sim::Prng prng_;
+  std::array<io::Nanos, kMembers> delays_{};
+  bool is_renewing_ = false;
+  io::Nanos next_renewal_ = 0;
+  Cluster cluster_;
+};
+
+}  // namespace
+
+void run_slow_member_scenario(uint64_t seed, bool trace, SeedResult& result) {
+  SlowMemberScenario(seed, trace, result).run();
+}
+
+}  // namespace fairlead::sim
