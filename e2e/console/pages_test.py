@@ -61,7 +61,7 @@ def test_the_leader_is_killed_and_then_the_other_members(page, cluster, member):
     page.wait_for_text("needs attention", f"{leader.name}: is unreachable", "one more failure loses the quorum", "What to do")
     page.wait_for_text("leader", within="table")
     next(other for other in cluster.running() if other is not member).kill()
-    page.wait_for_text("writes fail")
+    page.wait_for_text("has lost its quorum", "writes fail")
     page.open(member.url, "keys?key=key")
     page.wait_for_text("still readable", "has no leader")
     member.kill()
@@ -164,9 +164,63 @@ def test_create_diff_delete_and_revert(page, member):
     assert member.get("a/b") == "second"
     page.click("Confirm delete")
     page.wait_for_text("does not exist")
-    for label in "2", "Revert", "Confirm revert":
+    for label in "2", "Restore this revision", "Confirm restore":
         page.click(label)
     wait_for("the revert", lambda: member.get("a/b") == "first")
+
+
+def test_undoing_a_change_keeps_later_ones(page, member):
+    for value in '{"a":1,"b":1}', '{"a":2,"b":1}', '{"a":2,"b":2}':
+        member.put("key", value)
+    page.open(member.url, "keys?key=key&rev=3&diff=2")
+    page.click("Undo this change")
+    cluster = f"cluster {int(member.status()['header']['cluster_id']):x}"
+    page.wait_for_text(cluster, member.url, within="dialog")
+    assert cluster in page.driver.title and cluster in page.text("header")
+    page.click("Confirm undo")
+    wait_for("the write", lambda: member.get("key") == '{"a":1,"b":2}')
+
+
+@pytest.mark.parametrize(
+    ("before", "typed", "stored"),
+    [("a\r\n", "a\nD:\\x86\\bin", "a\r\nD:\\x86\\bin"), ('{"a":1}', '{\n "a": 12345678901234567890}', '{"a":12345678901234567890}')],
+)
+def test_editing_keeps_line_endings_and_compact_json(page, member, before, typed, stored):
+    member.put("key", before)
+    page.open(member.url, "keys?key=key")
+    page.click("Edit")
+    page.evaluate("document.querySelector('dialog [type=checkbox]')?.click()")
+    page.wait_for_text("Value, stored with")
+    page.fill("textarea", typed)
+    page.click("Review")
+    page.click("Confirm edit")
+    wait_for("the write", lambda: member.get("key") == stored)
+
+
+def test_separators_deleted_keys_and_copying(page, member):
+    put_all(member, {"app:one": b"1", "app:two": b"2", "app:gone": b""})
+    member.ctl("del", "app:gone")
+    page.open(member.url, "keys?search=gone&deleted=1&key=app:one")
+    page.wait_for_text("app:gone", "deleted", within=".list")
+    page.click("Copy")
+    page.wait_for_text("Copied", "Download")
+    page.open(member.url, "keys")
+    page.wait_for_text("app:two")
+    page.driver.find_element("css selector", "[aria-label=Separator] [value=':']").click()
+    page.wait_for_text("2 keys", within=".list")
+
+
+def test_signing_in_without_a_quorum(page, cluster, member):
+    password = enable_auth(member)
+    for other in cluster:
+        if other is not member:
+            other.kill()
+    wait_for("the loss of the leader", lambda: not member.metrics()["etcd_server_has_leader"])
+    page.open(member.url)
+    page.sign_in("root", password)
+    page.wait_for_text("has lost its quorum")
+    page.click("Keys")
+    page.wait_for_text("needs a quorum")
 
 
 def test_a_concurrent_edit_is_not_overwritten_and_the_lease_stays(page, member):

@@ -74,14 +74,14 @@ check_new_files() {
   done
 }
 
-# Runs Biome and the TypeScript compiler on a copy, which keeps node_modules out of the source tree.
+# Runs Biome, the TypeScript compiler and the unit tests on a copy, which keeps node_modules out of the source tree.
 check_console() {
   local copy code=0
   copy=$(mktemp -d)
   tar -C "$root/server/console/web" --exclude=node_modules -c . | tar -C "$copy" -x
   quietly "web console" "$log_dir/console-lint.log" env -C "$copy" sh -c 'npm ci --include=dev && npm run check' || code=$?
   rm -rf "$copy"
-  case_result $code "Biome and TypeScript"
+  case_result $code "Biome, TypeScript and the console's unit tests"
 }
 
 verb_tidy() {

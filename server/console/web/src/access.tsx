@@ -1,8 +1,9 @@
 // The access page: users, roles and their permissions. Users without the root role see only their own.
 import type { ComponentChildren, VNode } from "preact";
 import { call, type Session, useQuery } from "./api";
+import { fromBase64, NO_BYTES, toText } from "./bytes";
 import { badge, Card, code, Empty, Loaded, type PageProps, Pager, Search, Table } from "./components";
-import { count, fromBase64, rangeText, toText } from "./format";
+import { count, rangeText } from "./format";
 import { link } from "./route";
 
 const PAGE_SIZE = 20;
@@ -58,7 +59,7 @@ function permissionList(access: Access, roles: string[]): ComponentChildren {
   return all.length ? [rows, all.length > rows.length && `and ${count(all.length - rows.length)} more`] : "none";
 }
 
-export function AccessPage({ params: { search = "", from }, session }: PageProps): VNode {
+export function AccessPage({ params: { search = NO_BYTES, from }, session }: PageProps): VNode {
   const offset = Math.max(0, Number(from) || 0);
   const query = useQuery(() => loadAccess(session, toText(search) ?? "", offset), [session.user, session.admin, search, offset], 30);
   return (

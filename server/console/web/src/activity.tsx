@@ -1,8 +1,9 @@
 // What this member's clients are doing: hot keys, request rates, slow requests and slow watchers.
 import type { ComponentChildren, VNode } from "preact";
 import { useCall } from "./api";
+import { fromBase64 } from "./bytes";
 import { Card, code, Empty, keyAnchor, Loaded, Table } from "./components";
-import { count, duration, fromBase64, num, plural, rangeText, size } from "./format";
+import { count, duration, num, plural, rangeText, size } from "./format";
 import { keyLink, link } from "./route";
 
 const STAGES = ["receive", "check", "queue", "raft", "apply_wait", "apply", "answer"] as const;

@@ -7,12 +7,17 @@ export interface Session {
   admin?: boolean;
   has_leader?: boolean;
   writable?: boolean;
+  cluster_id?: string;
+  client_url?: string;
+  replication_role?: string;
+  diagnosis_only?: boolean;
 }
 export interface KeyGroup {
   key?: string;
   folder?: boolean;
   keys?: string;
   bytes?: string;
+  history_bytes?: string;
   revisions?: string;
   writes?: string;
 }

@@ -1,9 +1,10 @@
 // The building blocks that all pages share.
 import type { ComponentChildren as Children, VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import type { Query, Session } from "./api";
-import { type Bytes, escapeBytes, keyText, unescapeBytes } from "./format";
-import type { Params } from "./route";
+import { type Query, refresh, type Session } from "./api";
+import { type Bytes, escapeBytes, NO_BYTES, unescapeBytes } from "./bytes";
+import { keyText } from "./format";
+import { type Params, separator } from "./route";
 
 export interface PageProps {
   params: Params;
@@ -92,19 +93,43 @@ export function Tabs<T extends string>({ names, current, href }: { names: readon
 }
 
 export function Breadcrumbs({ prefix, href }: { prefix: Bytes; href: (prefix: Bytes) => string }): VNode {
+  const ends = [0];
+  for (let at = 0; at < prefix.length; ends.push(at)) at = prefix.indexOf(separator(), Math.max(at, 1)) + 1 || prefix.length;
   return (
     <span class="crumbs">
-      <a href={href("")}>All keys</a>
-      {Array.from(prefix.matchAll(/^.[^/]*\/|[^/]*\/|[^/]+/gs))
-        .slice(-20)
-        .map((part) => (
-          <a key={part.index} class="key" href={href(prefix.slice(0, part.index + part[0].length))}>
-            {keyText(part[0])}
+      <a href={href(NO_BYTES)}>All keys</a>
+      {ends
+        .slice(1)
+        .map((end, i) => (
+          <a key={end} class="key" href={href(prefix.slice(0, end))}>
+            {keyText(prefix.slice(ends[i], end))}
           </a>
-        ))}
+        ))
+        .slice(-20)}
     </span>
   );
 }
+
+export function SeparatorMenu(): VNode {
+  const choose = (chosen: string): void => {
+    localStorage.setItem("separator", chosen);
+    refresh();
+  };
+  return (
+    <select
+      aria-label="Separator"
+      title="The character that ends a folder"
+      value={separator()}
+      onChange={(event) => choose(event.currentTarget.value)}
+    >
+      {Array.from("/:.-_|\\", (one) => (
+        <option key={one} value={one}>{`a${one}b`}</option>
+      ))}
+    </select>
+  );
+}
+
+export const clusterText = ({ cluster_id, replication_role: role }: Session): string => `${role ? `${role} ` : ""}cluster ${cluster_id}`;
 
 export function Pager({ from, next, href }: { from?: string; next?: string; href: (from?: string) => string }): VNode | null {
   return from || next ? (
@@ -125,7 +150,7 @@ export function Pager({ from, next, href }: { from?: string; next?: string; href
 
 export const fieldOf = (event: Event, name: string): string => String(new FormData(event.target as HTMLFormElement).get(name));
 
-export function Search({ label, value = "", href }: { label: string; value?: Bytes; href: (text: Bytes) => string }): VNode {
+export function Search({ label, value = NO_BYTES, href }: { label: string; value?: Bytes; href: (text: Bytes) => string }): VNode {
   const submit = (event: Event): void => {
     event.preventDefault();
     location.hash = href(unescapeBytes(fieldOf(event, "text")));

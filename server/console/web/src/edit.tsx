@@ -1,29 +1,42 @@
-// Creates, edits, reverts and deletes a key. A write succeeds only if the key is still as the user saw it.
+// Creates, edits, restores and deletes a key. A write succeeds only if the key is still as the user saw it.
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type ApiError, call, type KeyValue, refresh } from "./api";
-import { Dialog } from "./components";
-import { type Bytes, escapeBytes, fromBase64, keyText, toBytes, unescapeBytes } from "./format";
+import { type ApiError, call, type KeyValue, refresh, type Session } from "./api";
+import { addedEscapes, type Bytes, escapeBytes, fromBase64, NO_BYTES, toBase64, unescapeBytes } from "./bytes";
+import { clusterText, Dialog } from "./components";
+import { bytesOf, type Draft, draftOf, formattedDraftOf } from "./draft";
+import { keyText } from "./format";
+import { formatsOf } from "./render";
 import { currentRoute, keyLink, link } from "./route";
-import { Diff, editableText, formatsOf } from "./values";
+import { Diff } from "./values";
+
+const LABELS = {
+  plain: "Value",
+  crlf: "Value, stored with CRLF line endings",
+  json: "Value, stored without white space",
+  escaped: "Value, with \\xNN for bytes that are not text",
+};
 
 export interface Change {
-  action: "Create" | "Edit" | "Revert" | "Delete";
+  action: "Create" | "Edit" | "Undo" | "Restore" | "Delete";
   key: Bytes;
   base?: KeyValue;
+  /** Without a value, every action but Create deletes the key. */
   value?: Bytes;
 }
 
 export async function readKey(key: Bytes, revision = 0): Promise<KeyValue | undefined> {
-  return (await call<{ kvs?: KeyValue[] }>("etcdserverpb.KV/Range", { key: btoa(key), revision, serializable: true })).kvs?.[0];
+  return (await call<{ kvs?: KeyValue[] }>("etcdserverpb.KV/Range", { key: toBase64(key), revision, serializable: true })).kvs?.[0];
 }
 
 /** Deletes the key if `value` is undefined. A put keeps the key's lease. */
 async function compareAndSwap(name: Bytes, base?: KeyValue, value?: Bytes): Promise<boolean> {
-  const key = btoa(name);
+  const key = toBase64(name);
   const { succeeded = false } = await call<{ succeeded?: boolean }>("etcdserverpb.KV/Txn", {
     compare: [{ key, target: "MOD", mod_revision: base?.mod_revision ?? 0 }],
-    success: [value === undefined ? { request_delete_range: { key } } : { request_put: { key, value: btoa(value), ignore_lease: !!base } }],
+    success: [
+      value === undefined ? { request_delete_range: { key } } : { request_put: { key, value: toBase64(value), ignore_lease: !!base } },
+    ],
   });
   return succeeded;
 }
@@ -34,26 +47,32 @@ function failureText({ kind, message }: ApiError): string {
   return `Nothing was changed: ${kind === "login" ? "the session had expired. Try again" : message}.`;
 }
 
-export function ChangeDialog({ change, onClose }: { change: Change; onClose: () => void }): VNode {
-  const { action, value: original = "" } = change;
+export function ChangeDialog({ change, session, onClose }: { change: Change; session: Session; onClose: () => void }): VNode {
+  const { action, value: original = NO_BYTES } = change;
   const hasEditor = action === "Create" || action === "Edit";
-  const [plain] = useState(() => editableText(original));
-  const [initial] = useState(() => plain ?? escapeBytes(original, "\n"));
-  const [text, setText] = useState(initial);
+  const deletes = !hasEditor && change.value === undefined;
+  const [initial, setInitial] = useState(() => draftOf(original));
+  const [draft, setDraft] = useState(initial);
+  const isModified = draft.text !== initial.text;
   const [name, setName] = useState(escapeBytes(change.key));
   const [base, setBase] = useState(change.base);
   const [editing, setEditing] = useState(hasEditor);
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState("");
   const key = unescapeBytes(name);
-  const value = (): Bytes => (plain === undefined ? unescapeBytes(text) : toBytes(text));
+  const value = (): Bytes => (isModified ? bytesOf(draft) : original);
+  const toggleFormatting = (): void => {
+    const convert = (bytes: Bytes): Draft => (draft.encoding !== "json" && formattedDraftOf(bytes)) || draftOf(bytes);
+    setInitial(convert(original));
+    setDraft(convert(value()));
+  };
 
   // Pressing Enter twice must not skip the review.
   const back = useRef<HTMLButtonElement>(null);
   useLayoutEffect(() => back.current?.focus(), [editing]);
 
   const write = async (): Promise<void> => {
-    const wanted = action === "Delete" ? undefined : value();
+    const wanted = deletes ? undefined : value();
     if (!(await compareAndSwap(key, base, wanted))) {
       // An earlier attempt with an unknown result may have succeeded.
       const now = await readKey(key);
@@ -65,7 +84,7 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
   const reportConflict = (now?: KeyValue): void => {
     const cause = `The key was ${now ? "changed" : "deleted"} in the meantime, so nothing was written.`;
     if (action === "Create") setProblem("This key already exists. Choose another name, or edit that key.");
-    else if (action === "Delete") setProblem(`${cause} Select Cancel to see its new value.`);
+    else if (action === "Delete" || action === "Undo") setProblem(`${cause} Select Cancel to see its new value.`);
     else {
       setBase(now);
       setProblem(`${cause} Review it before you confirm again.`);
@@ -81,24 +100,36 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
     refresh();
   };
   const dismiss = (): void => {
-    if (text === initial) onClose();
+    if (!isModified) onClose();
     else setProblem("You have unsaved changes. Select Cancel to discard them.");
   };
   const review = (): VNode => {
-    if (action === "Delete") return <p>You can revert the deletion until the history is compacted.</p>;
+    if (deletes) return <p>The key will be deleted. You can restore it until the history is compacted.</p>;
+    const escapes = [
+      ...addedEscapes(escapeBytes(change.key), name),
+      ...(draft.encoding === "escaped" ? addedEscapes(initial.text, draft.text) : []),
+    ];
     const [before, after] = [fromBase64(base?.value), value()];
     const [was, format = "Text"] = [formatsOf(before)[0], formatsOf(after)[0]];
     return (
       <>
         {(was === "JSON" || was === "Kubernetes") && was !== format && <p class="notice warn">The new value is not valid {was} data.</p>}
+        {escapes.length > 0 && (
+          <p class="notice warn">
+            Each of these is stored as one byte, not as text: {escapes.slice(0, 10).join(", ")}. For a backslash, write \x5c.
+          </p>
+        )}
         <Diff before={before} after={after} format={was === format ? format : "Text"} />
         {!base && action !== "Create" && <small>The key will be created without a lease.</small>}
       </>
     );
   };
   return (
-    <Dialog title={`${action} key`} onCancel={dismiss}>
-      <form onSubmit={submit} data-unsaved={text !== initial}>
+    <Dialog title={`${action === "Undo" ? "Undo a change to a" : action} key`} onCancel={dismiss}>
+      <form onSubmit={submit} data-unsaved={isModified}>
+        <small>
+          In <strong>{clusterText(session)}</strong>, through {session.member} ({session.client_url})
+        </small>
         {editing && action === "Create" ? (
           <label>
             Key
@@ -111,10 +142,23 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
           <p class="notice warn">This bypasses the validation and admission checks of Kubernetes. Prefer kubectl.</p>
         )}
         {editing ? (
-          <label>
-            {plain === undefined ? "Value, with \\xNN for bytes that are not text" : "Value"}
-            <textarea rows={14} spellcheck={false} value={text} onInput={(event) => setText(event.currentTarget.value)} />
-          </label>
+          <>
+            <label>
+              {LABELS[draft.encoding]}
+              <textarea
+                rows={14}
+                spellcheck={false}
+                value={draft.text}
+                onInput={(event) => setDraft({ ...draft, text: event.currentTarget.value })}
+              />
+            </label>
+            {(draft.encoding === "json" || formattedDraftOf(value())) && (
+              <label class="row">
+                <input type="checkbox" checked={draft.encoding === "json"} onChange={toggleFormatting} />
+                Format the JSON while editing
+              </label>
+            )}
+          </>
         ) : (
           review()
         )}
@@ -135,7 +179,7 @@ export function ChangeDialog({ change, onClose }: { change: Change; onClose: () 
           {/* The second click of a double click must not confirm what the user has not seen. */}
           <button
             type="submit"
-            class={action === "Delete" ? "primary fail" : "primary"}
+            class={deletes ? "primary fail" : "primary"}
             disabled={busy}
             onClick={(event) => event.detail > 1 && event.preventDefault()}
           >

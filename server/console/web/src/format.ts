@@ -1,37 +1,9 @@
-// Converts bytes and numbers to text.
+// Converts keys and numbers to text.
+import { type Bytes, escapeBytes } from "./bytes";
 
-/** A key or a value. Each character is one byte, as atob() returns it. */
-export type Bytes = string;
 /** The API sends 64-bit integers as strings, and omits zeros. */
 export type Numeric = string | number | undefined;
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
-export const fromBase64 = (text = ""): Bytes => atob(text);
-export const toBytes = (text: string): Bytes => Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
-export const hexByte = (byte: Bytes): string => byte.charCodeAt(0).toString(16).padStart(2, "0");
-
-/** Returns undefined unless the bytes are valid UTF-8. */
-export function toText(bytes: Bytes): string | undefined {
-  try {
-    return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
-  } catch {
-    return undefined;
-  }
-}
-
-/** Writes invalid UTF-8 and invisible characters as \xNN, except for the characters in `keep`. */
-export function escapeBytes(bytes: Bytes, keep = ""): string {
-  return bytes.replace(/[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -~]|\\(?=x)/g, (sequence) => {
-    if (keep.includes(sequence)) return sequence;
-    const text = sequence.length > 1 && toText(sequence);
-    return text && !/[\p{C}\p{Z}]/u.test(text) ? text : Array.from(sequence, (byte) => `\\x${hexByte(byte)}`).join("");
-  });
-}
-
-const byteOf = (_: string, digits: string): Bytes => String.fromCharCode(Number.parseInt(digits, 16));
-export const unescapeBytes = (text: string): Bytes => toBytes(text).replace(/\\x([0-9a-f]{2})/gi, byteOf);
-export const percentDecode = (text: string): Bytes => toBytes(text).replace(/%([0-9a-f]{2})/gi, byteOf);
 export const keyText = (key: Bytes): string => escapeBytes(key.slice(0, 400)).replace(/ $/, "\\x20") + (key.length > 400 ? "…" : "");
 
 /** Describes an etcd key range. */

@@ -1,13 +1,16 @@
 // The value and the history of one key.
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { call, type KeyValue, useQuery } from "./api";
+import { useMemo, useState } from "preact/hooks";
+import { call, type KeyValue, type Session, useQuery } from "./api";
+import { type Bytes, fromBase64, toArray, toBase64, toPrintableText } from "./bytes";
 import { badge, Card, code, Empty, Loaded, Pager, Table, Tabs } from "./components";
+import { undoChange } from "./draft";
 import { type Change, ChangeDialog, readKey } from "./edit";
-import { type Bytes, count, fromBase64, keyText, leaseId, num, size } from "./format";
+import { count, keyText, leaseId, num, size } from "./format";
 import { isSecret } from "./kubernetes";
+import { formatsOf } from "./render";
 import { link, type Params } from "./route";
-import { Diff, formatsOf, Value } from "./values";
+import { Diff, Value } from "./values";
 
 interface History {
   versions?: { revision: string; deleted?: boolean }[];
@@ -25,7 +28,7 @@ interface Details {
 
 // Values are loaded again only if the key has changed.
 async function loadDetails(name: Bytes, params: Params, previous?: Details): Promise<Details> {
-  const historyBefore = (before?: Bytes | number): Promise<History> => call("fairleadpb.Browse/History", { key: btoa(name), before });
+  const historyBefore = (before?: Bytes | number): Promise<History> => call("fairleadpb.Browse/History", { key: toBase64(name), before });
   const latest = await historyBefore();
   const history = params.before ? await historyBefore(params.before) : latest;
   const newest = latest.versions?.[0]?.revision;
@@ -77,7 +80,7 @@ function Contents({ details: { shown, compared }, params }: { details: Details; 
   if (!shown && !compared)
     return (
       <Empty title={params.rev ? "The key did not exist at this revision" : "This key does not exist"}>
-        A deleted key can be reverted from its history, until that is compacted.
+        A deleted key can be restored from its history, until that is compacted.
       </Empty>
     );
   const value = fromBase64(shown?.value);
@@ -104,7 +107,46 @@ function Contents({ details: { shown, compared }, params }: { details: Details; 
   );
 }
 
-export function KeyDetails({ name, params }: { name: Bytes; params: Params }): VNode {
+function download(name: Bytes, value: Bytes): void {
+  const anchor = document.createElement("a");
+  anchor.href = URL.createObjectURL(new Blob([toArray(value)], { type: "application/octet-stream" }));
+  anchor.download =
+    name
+      .replace(/[^\w.-]+/g, "_")
+      .replace(/^[_.]+/, "")
+      .slice(-100) || "value";
+  anchor.click();
+  URL.revokeObjectURL(anchor.href);
+}
+
+function CopyButton({ text }: { text: string }): VNode {
+  const [label, setLabel] = useState("Copy");
+  const copy = (): void => {
+    // navigator.clipboard does not exist on pages without TLS.
+    const fill = (event: ClipboardEvent): void => {
+      event.clipboardData?.setData("text/plain", text);
+      event.preventDefault();
+    };
+    document.addEventListener("copy", fill);
+    setLabel(document.execCommand("copy") ? "Copied" : "Cannot copy");
+    document.removeEventListener("copy", fill);
+    setTimeout(() => setLabel("Copy"), 2000);
+  };
+  return (
+    <button type="button" onClick={copy}>
+      {label}
+    </button>
+  );
+}
+
+/** Returns what takes the difference between `compared` and `shown` back, if later changes allow it. No value deletes the key. */
+function undoOf({ compared, shown, current }: Partial<Details>): { value?: Bytes } | undefined {
+  if (shown?.mod_revision === current?.mod_revision) return { value: compared && fromBase64(compared.value) };
+  const value = compared && shown && current && undoChange(fromBase64(compared.value), fromBase64(shown.value), fromBase64(current.value));
+  return value === undefined ? undefined : { value };
+}
+
+export function KeyDetails({ name, params, session }: { name: Bytes; params: Params; session: Session }): VNode {
   const query = useQuery<Details>((previous) => loadDetails(name, params, previous), [params.rev, params.diff, params.before], 1);
   const [revealed, setRevealed] = useState(false);
   const [change, setChange] = useState<Change>();
@@ -112,9 +154,20 @@ export function KeyDetails({ name, params }: { name: Bytes; params: Params }): V
   const secret = [current, shown, compared].some((version) => version && isSecret(name, fromBase64(version.value)));
   const masked = secret && !revealed;
   const isCurrent = shown?.mod_revision === current?.mod_revision;
-  const button = (action: Change["action"]): VNode => (
-    <button type="button" onClick={() => setChange({ action, key: name, base: current, value: fromBase64(shown?.value) })}>
-      {action}
+  const value = fromBase64(shown?.value);
+  const text = useMemo(() => toPrintableText(value), [value]);
+  const showsChange = !!(compared || shown) && num(params.diff) > 0 && num(params.diff) < (num(params.rev) || Number.POSITIVE_INFINITY);
+  const undo = useMemo(() => (showsChange ? undoOf({ compared, shown, current }) : undefined), [showsChange, compared, shown, current]);
+  const button = (label: string, action: Change["action"], to?: Bytes): VNode => (
+    <button type="button" onClick={() => setChange({ action, key: name, base: current, value: to })}>
+      {label}
+    </button>
+  );
+  const undoButton = undo ? (
+    button("Undo this change", "Undo", undo.value)
+  ) : (
+    <button type="button" disabled title="Later changes are in the way. Edit the current value, or restore an older revision.">
+      Undo this change
     </button>
   );
   const actions = (
@@ -125,8 +178,18 @@ export function KeyDetails({ name, params }: { name: Bytes; params: Params }): V
         </button>
       )}
       {history && !history.writable && badge("read-only")}
-      {history?.writable && shown && !masked && button(isCurrent ? "Edit" : "Revert")}
-      {history?.writable && shown && isCurrent && button("Delete")}
+      {shown && !masked && text !== undefined && <CopyButton text={text} />}
+      {shown && !masked && (
+        <button type="button" onClick={() => download(name, value)}>
+          Download
+        </button>
+      )}
+      {history?.writable && showsChange && !masked && undoButton}
+      {history?.writable &&
+        shown &&
+        !masked &&
+        (isCurrent ? button("Edit", "Edit", value) : button("Restore this revision", "Restore", value))}
+      {history?.writable && shown && isCurrent && button("Delete", "Delete")}
     </>
   );
   return (
@@ -149,7 +212,7 @@ export function KeyDetails({ name, params }: { name: Bytes; params: Params }): V
         </Loaded>
       </Card>
       {query.data && <HistoryCard details={query.data} params={params} />}
-      {change && <ChangeDialog change={change} onClose={() => setChange(undefined)} />}
+      {change && <ChangeDialog change={change} session={session} onClose={() => setChange(undefined)} />}
     </>
   );
 }

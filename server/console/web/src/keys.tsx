@@ -2,11 +2,12 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type KeyGroup, type KeyList, useCall } from "./api";
-import { Breadcrumbs, badge, Card, Empty, Loaded, type PageProps, Pager, Search } from "./components";
+import { fromBase64, NO_BYTES, toBase64 } from "./bytes";
+import { Breadcrumbs, badge, Card, Empty, Loaded, type PageProps, Pager, Search, SeparatorMenu } from "./components";
 import { ChangeDialog } from "./edit";
-import { fromBase64, keyText, leaseId, plural, size } from "./format";
+import { keyText, leaseId, plural, size } from "./format";
 import { KeyDetails } from "./key_details";
-import { link } from "./route";
+import { link, separator } from "./route";
 
 function moveFocus(event: KeyboardEvent): void {
   const row = event.currentTarget as HTMLElement;
@@ -21,13 +22,20 @@ function moveFocus(event: KeyboardEvent): void {
 }
 
 export function KeysPage({ params, session }: PageProps): VNode {
-  const { prefix = "", from = "", search = "", key } = params;
+  const { prefix = NO_BYTES, from = NO_BYTES, search = NO_BYTES, deleted, key } = params;
   const lease = params.lease?.match(/^-?\d+$/)?.[0];
   const filtered = search || lease;
   const [creating, setCreating] = useState(false);
   const query = useCall<KeyList>(
     "fairleadpb.Browse/List",
-    { prefix: btoa(prefix), from: btoa(from), contains: btoa(search), lease },
+    {
+      prefix: toBase64(prefix),
+      from: toBase64(from),
+      contains: toBase64(search),
+      lease,
+      separator: btoa(separator()),
+      include_deleted: !!deleted,
+    },
     filtered ? 20 : 2,
   );
   const row = (entry: KeyGroup): VNode => {
@@ -38,10 +46,14 @@ export function KeysPage({ params, session }: PageProps): VNode {
         class={entry.folder ? "folder" : ""}
         aria-current={!entry.folder && name === key}
         onKeyDown={moveFocus}
-        href={link("keys", entry.folder ? { prefix: name } : { prefix, from, search, lease, key: name })}
+        href={link("keys", entry.folder ? { prefix: name } : { prefix, from, search, deleted, lease, key: name })}
       >
         <span class="key">{keyText(name.slice(prefix.length) || name)}</span>
-        <small>{entry.folder ? `${plural(entry.keys, "key")} ›` : size(Number(entry.bytes) - name.length)}</small>
+        {entry.keys ? (
+          <small>{entry.folder ? `${plural(entry.keys, "key")} ›` : size(Number(entry.bytes) - name.length)}</small>
+        ) : (
+          badge("deleted", "fail")
+        )}
       </a>
     );
   };
@@ -50,16 +62,29 @@ export function KeysPage({ params, session }: PageProps): VNode {
       <Card
         title={<Breadcrumbs prefix={prefix} href={(to) => link("keys", { prefix: to })} />}
         actions={
-          session.writable ? (
-            <button type="button" onClick={() => setCreating(true)}>
-              New key
-            </button>
-          ) : (
-            badge("read-only")
-          )
+          <>
+            <SeparatorMenu />
+            {session.writable ? (
+              <button type="button" onClick={() => setCreating(true)}>
+                New key
+              </button>
+            ) : (
+              badge("read-only")
+            )}
+          </>
         }
       >
-        <Search label="Key name contains…" value={search} href={(text) => link("keys", { prefix, lease, search: text })} />
+        <Search label="Key name contains…" value={search} href={(text) => link("keys", { prefix, lease, deleted, search: text })} />
+        {search && (
+          <label class="row">
+            <input
+              type="checkbox"
+              checked={!!deleted}
+              onChange={() => location.assign(link("keys", { prefix, lease, search, deleted: deleted ? "" : "1" }))}
+            />
+            Include deleted keys
+          </label>
+        )}
         {lease && <p class="notice accent">Only keys of lease {leaseId(lease)}</p>}
         <Loaded query={query}>
           {({ entries, next }) => (
@@ -82,14 +107,14 @@ export function KeysPage({ params, session }: PageProps): VNode {
       </Card>
       <div class="details">
         {key ? (
-          <KeyDetails key={key} name={key} params={params} />
+          <KeyDetails key={key} name={key} params={params} session={session} />
         ) : (
           <div class="card">
             <Empty title="No key selected">Select a key to see its value and history. Press / to search.</Empty>
           </div>
         )}
       </div>
-      {creating && <ChangeDialog change={{ action: "Create", key: prefix }} onClose={() => setCreating(false)} />}
+      {creating && <ChangeDialog change={{ action: "Create", key: prefix }} session={session} onClose={() => setCreating(false)} />}
     </div>
   );
 }

@@ -1,5 +1,5 @@
 // Decodes the protobuf objects that kube-apiserver stores. tools/kubernetes_schema.py describes and generates the schema.
-import { type Bytes, toText } from "./format";
+import { type Bytes, NO_BYTES, toBase64, toText } from "./bytes";
 import generated from "./kubernetes_schema.json";
 
 const schema: Record<string, string> = generated;
@@ -8,7 +8,7 @@ const MAGIC = "k8s\0";
 type Raw = bigint | Bytes;
 
 /** Returns the values of each field number. Throws if the message is malformed. */
-function fieldsOf(message: Raw = ""): Map<number, Raw[]> {
+function fieldsOf(message: Raw = NO_BYTES): Map<number, Raw[]> {
   if (typeof message !== "string") throw new Error("expected a message");
   let at = 0;
   const take = (size: number): Bytes => {
@@ -36,7 +36,7 @@ function fieldsOf(message: Raw = ""): Map<number, Raw[]> {
 }
 
 const field = (message: Raw | undefined, number: number): Raw | undefined => fieldsOf(message).get(number)?.at(-1);
-const textOf = (raw: Raw = ""): string => toText(String(raw)) ?? btoa(String(raw));
+const textOf = (raw: Raw = NO_BYTES): string => (typeof raw === "bigint" ? String(raw) : (toText(raw) ?? toBase64(raw)));
 
 function decodeValue(raw: Raw, type: string): unknown {
   if (typeof raw === "bigint") return type === "bool" ? raw !== 0n : raw;
@@ -44,7 +44,7 @@ function decodeValue(raw: Raw, type: string): unknown {
     case "":
       return textOf(raw);
     case "bytes":
-      return btoa(raw);
+      return toBase64(raw);
     case "Quantity":
       return field(raw, 1);
     case "IntOrString":
@@ -76,9 +76,9 @@ function decodeMessage(message: Raw | undefined, definition: string): Record<str
     const [, name = "", shape, type = ""] = /^([^:*=?]*)(.)(.*)$/.exec(declared[number - 1] || `field${number}*`) ?? [];
     if (shape === "*") out[name] = values.map((raw) => decodeValue(raw, type));
     else if (shape === "=")
-      out[name] = Object.fromEntries(values.map((entry) => [textOf(field(entry, 1)), decodeValue(field(entry, 2) ?? "", type)]));
+      out[name] = Object.fromEntries(values.map((entry) => [textOf(field(entry, 1)), decodeValue(field(entry, 2) ?? NO_BYTES, type)]));
     else {
-      const value = decodeValue(values.at(-1) ?? "", type);
+      const value = decodeValue(values.at(-1) ?? NO_BYTES, type);
       if (!name) Object.assign(out, value);
       else if (value || shape === ":") out[name] = value;
     }

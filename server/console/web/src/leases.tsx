@@ -1,8 +1,9 @@
 // The page of leases, locks and elections.
 import type { ComponentChildren, VNode } from "preact";
 import { useCall } from "./api";
+import { append, fromBase64, NO_BYTES, toBase64, toBytes } from "./bytes";
 import { Card, code, Empty, keyAnchor, Loaded, meter, type PageProps, Pager, Search, Table } from "./components";
-import { count, duration, fromBase64, keyText, leaseId, num, plural } from "./format";
+import { count, duration, keyText, leaseId, num, plural } from "./format";
 import { keyLink, link } from "./route";
 
 interface Lease {
@@ -34,12 +35,12 @@ function lockRow(lock: Lock): ComponentChildren[] {
   const [holder, ...waiters] = lock.candidates.map(({ lease, create_revision, value }) => (
     <div key={lease}>
       {value && <strong>{keyText(fromBase64(value))} </strong>}
-      {keyAnchor(leaseId(lease), keyLink(`${name}/${leaseId(lease)}`))} <small>since revision {create_revision}</small>
+      {keyAnchor(toBytes(leaseId(lease)), keyLink(append(name, `/${leaseId(lease)}`)))} <small>since revision {create_revision}</small>
     </div>
   ));
   const more = num(lock.candidate_count) - lock.candidates.length;
   return [
-    keyAnchor(name || "/", link("keys", { prefix: `${name}/` })),
+    keyAnchor(name || toBytes("/"), link("keys", { prefix: `${name}/` })),
     holder,
     waiters.length ? [waiters, more > 0 && `and ${count(more)} more`] : "nobody",
   ];
@@ -62,8 +63,8 @@ function leaseRow({ id, granted_ttl, ttl, key_count, keys = [] }: Lease): Compon
   ];
 }
 
-export function LeasesPage({ params: { prefix = "", from }, session }: PageProps): VNode {
-  const query = useCall<Leases>("fairleadpb.Browse/Leases", { prefix: btoa(prefix), from }, 5);
+export function LeasesPage({ params: { prefix = NO_BYTES, from }, session }: PageProps): VNode {
+  const query = useCall<Leases>("fairleadpb.Browse/Leases", { prefix: toBase64(prefix), from }, 5);
   return (
     <>
       <Search label="Filter by key prefix" value={prefix} href={(text) => link("leases", { prefix: text })} />

@@ -3,7 +3,7 @@ import { render, type VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { AccessPage } from "./access";
 import { call, events, refresh, type Session, useCall } from "./api";
-import { Dialog, Empty, fieldOf, Loaded } from "./components";
+import { clusterText, Dialog, Empty, fieldOf, Loaded } from "./components";
 import { KeysPage } from "./keys";
 import { LeasesPage } from "./leases";
 import { OverviewPage } from "./overview";
@@ -73,7 +73,8 @@ function ThemeMenu(): VNode {
   );
 }
 
-function signOut(): void {
+async function signOut(): Promise<void> {
+  await call("fairleadpb.Diagnostics/SignOut").catch(() => undefined);
   sessionStorage.clear();
   location.reload();
 }
@@ -100,6 +101,7 @@ function App(): VNode {
     });
     addEventListener("beforeunload", (event) => hasUnsavedChanges() && event.preventDefault());
     addEventListener("keydown", handleShortcut);
+    events.addEventListener("refresh", () => setRoute(currentRoute()));
     events.addEventListener("login", () => setNeedsLogin(true));
   }, []);
   useLayoutEffect(() => {
@@ -108,7 +110,7 @@ function App(): VNode {
   const page = PAGES.find(({ name }) => name === route.page);
   const { member, user } = query.data ?? {};
   const disconnected = query.error?.kind === "disconnected";
-  document.title = `${page?.title ?? "Not found"} · Fairlead`;
+  document.title = [page?.title ?? "Not found", member, query.data && clusterText(query.data), "Fairlead"].filter(Boolean).join(" · ");
   return (
     <>
       <header class="top">
@@ -123,8 +125,9 @@ function App(): VNode {
             </a>
           ))}
         </nav>
-        {member && (
-          <span class="muted">
+        {query.data && (
+          <span class="muted identity" title={query.data.client_url}>
+            <strong>{clusterText(query.data)}</strong>
             {user ? `${user} on` : "Member"} {member}
           </span>
         )}
@@ -150,7 +153,11 @@ function App(): VNode {
         {(query.data || query.error?.kind !== "login") && (
           <Loaded query={query}>
             {(session) =>
-              page ? (
+              session.diagnosis_only && route.page !== "overview" ? (
+                <Empty title="This page needs a quorum">
+                  Without a quorum, signing in shows only the <a href={link("overview")}>overview</a>. Sign in again when there is a leader.
+                </Empty>
+              ) : page ? (
                 <page.Page params={route.params} session={session} />
               ) : (
                 <Empty title="Page not found">Choose a page from the menu.</Empty>

@@ -15,6 +15,7 @@ interface Finding {
   advice?: string;
 }
 interface Member {
+  id?: string;
   name: string;
   role: string;
   version?: string;
@@ -52,15 +53,22 @@ function Findings({ findings }: { findings: Finding[] }): VNode {
   );
 }
 
-function Health({ overview }: { overview: Overview }): VNode {
+function headlineOf({ findings, members }: Overview, hasLeader?: boolean): { headline: string; level: string } {
+  const failed = findings.filter(({ level }) => level === "fail").map(({ check }) => check);
+  const warnings = findings.filter(({ level }) => level === "warn").length;
+  if (failed.includes("quorum")) return { headline: "The cluster has lost its quorum", level: "fail" };
+  // The session can be newer than the overview.
+  if (!hasLeader || !members.some(({ role }) => role === "leader")) return { headline: "No leader is known", level: "fail" };
+  if (failed.length) return { headline: "The cluster needs attention", level: "fail" };
+  if (warnings) return { headline: `The cluster works, with ${plural(warnings, "warning")}`, level: "warn" };
+  return { headline: "The cluster is healthy", level: "ok" };
+}
+
+function Health({ overview, hasLeader }: { overview: Overview; hasLeader?: boolean }): VNode {
   const { findings, members, replication_role: role } = overview;
   const at = (level: string): Finding[] => findings.filter((finding) => finding.level === level);
   const problems = [...at("fail"), ...at("warn")];
-  const headline = at("fail").length
-    ? "The cluster needs attention"
-    : problems.length
-      ? `The cluster works, with ${plural(problems.length, "warning")}`
-      : "The cluster is healthy";
+  const { headline, level } = headlineOf(overview, hasLeader);
   const facts = {
     "Members up": `${members.filter((member) => member.role !== "unreachable").length} of ${members.length}`,
     Leader: members.find((member) => member.role === "leader")?.name ?? "none",
@@ -71,7 +79,7 @@ function Health({ overview }: { overview: Overview }): VNode {
     }),
   };
   return (
-    <section class={`card health ${problems[0]?.level ?? "ok"}`}>
+    <section class={`card health ${level}`}>
       <header>
         <h2 aria-live="polite">{headline}</h2>
         <dl>
@@ -107,6 +115,7 @@ function memberRow(member: Member, admin?: boolean): ComponentChildren[] {
   ];
   return [
     <strong key="name">{member.name}</strong>,
+    code(member.id ?? ""),
     badge(member.role, !up ? "fail" : member.role === "leader" ? "accent" : ""),
     code(member.client_urls?.[0] ?? ""),
     ...figures.map((figure) => (up ? figure : "–")),
@@ -120,10 +129,10 @@ export function OverviewPage({ params, session }: PageProps): VNode {
       <Loaded query={query}>
         {(overview) => (
           <>
-            <Health overview={overview} />
+            <Health overview={overview} hasLeader={session.has_leader} />
             <Card title="Members">
               <Table
-                columns={["Name", "Role", "Client URL", "Version", ">Entries behind", ...(session.admin ? ["Quota", "Memory"] : [])]}
+                columns={["Name", "ID", "Role", "Client URL", "Version", ">Entries behind", ...(session.admin ? ["Quota", "Memory"] : [])]}
                 rows={[...overview.members].sort((a, b) => a.name.localeCompare(b.name)).map((member) => memberRow(member, session.admin))}
               />
             </Card>

@@ -3,17 +3,20 @@ import { hierarchy, treemap } from "d3-hierarchy";
 import type { VNode } from "preact";
 import { Activity } from "./activity";
 import { type KeyGroup, refresh, useCall } from "./api";
-import { Breadcrumbs, Card, Empty, keyAnchor, Loaded, type PageProps, Table, Tabs } from "./components";
-import { type Bytes, count, fromBase64, keyText, num, plural, size } from "./format";
-import { keyLink, link } from "./route";
+import { type Bytes, fromBase64, NO_BYTES, toBase64 } from "./bytes";
+import { Breadcrumbs, Card, code, Empty, keyAnchor, Loaded, type PageProps, SeparatorMenu, Table, Tabs } from "./components";
+import { count, keyText, num, plural, size } from "./format";
+import { keyLink, link, separator } from "./route";
 
 const MEASURES = { Size: "bytes", Keys: "keys", Writes: "writes" } as const;
 type Measure = keyof typeof MEASURES;
+const measure = (group: KeyGroup, by: Measure): number => num(group[MEASURES[by]]) + (by === "Size" ? num(group.history_bytes) : 0);
 
 interface Usage {
   groups?: KeyGroup[];
   total: KeyGroup;
   seconds?: number;
+  revision?: string;
 }
 interface Tile {
   name?: string;
@@ -58,18 +61,24 @@ function Groups({ usage: { groups, total, seconds }, prefix, by }: { usage: Usag
     return {
       group,
       name: key.slice(prefix.length) || key,
-      href: group.folder ? link(key.endsWith("/") ? "usage" : "keys", { prefix: key, by }) : keyLink(key),
+      href: group.folder ? link(key.endsWith(separator()) ? "usage" : "keys", { prefix: key, by }) : keyLink(key),
     };
   });
-  const tiles = rows.map(({ group, name, href }) => ({ name: keyText(name), href, value: num(group[MEASURES[by]]) }));
-  const rest = tiles.reduce((left, tile) => left - tile.value, num(total[MEASURES[by]]));
-  const figures = (group: KeyGroup): string[] => [size(group.bytes), count(group.keys), count(group.revisions), rate(num(group.writes))];
+  const tiles = rows.map(({ group, name, href }) => ({ name: keyText(name), href, value: measure(group, by) }));
+  const rest = tiles.reduce((left, tile) => left - tile.value, measure(total, by));
+  const figures = (group: KeyGroup): string[] => [
+    size(group.bytes),
+    count(group.keys),
+    count(group.revisions),
+    size(group.history_bytes),
+    rate(num(group.writes)),
+  ];
   return (
     <div class="usage">
       <Treemap tiles={[...tiles, { name: "All others", value: rest }]} format={formats[by]} />
       <div>
         <Table
-          columns={["Prefix or key", ">Size", ">Keys", ">Revisions", ">Writes/s"]}
+          columns={["Prefix or key", ">Size", ">Keys", ">Revisions", ">History", ">Writes/s"]}
           rows={[["Total", ...figures(total)], ...rows.map(({ group, name, href }) => [keyAnchor(name, href), ...figures(group)])]}
         />
       </div>
@@ -77,14 +86,28 @@ function Groups({ usage: { groups, total, seconds }, prefix, by }: { usage: Usag
   );
 }
 
+function CompactionHint({ usage: { total, revision } }: { usage: Usage }): VNode | null {
+  return num(total.history_bytes) < Math.max(2 ** 20, num(total.bytes) / 4) ? null : (
+    <p class="notice accent">
+      The quota also counts the history. To free about {size(total.history_bytes)}, drop the history of all keys:{" "}
+      {code(`fairleadctl compaction ${revision}`)}
+    </p>
+  );
+}
+
 export function UsagePage({ params, session }: PageProps): VNode {
-  const { prefix = "" } = params;
+  const { prefix = NO_BYTES } = params;
   const names = Object.keys(MEASURES) as Measure[];
   const by = names.find((name) => name === params.by) ?? "Size";
-  const query = useCall<Usage>("fairleadpb.Browse/Usage", { prefix: btoa(prefix), order: MEASURES[by].toUpperCase() }, 0);
+  const query = useCall<Usage>(
+    "fairleadpb.Browse/Usage",
+    { prefix: toBase64(prefix), separator: btoa(separator()), order: MEASURES[by].toUpperCase() },
+    0,
+  );
   const actions = (
     <>
       <Tabs names={names} current={by} href={(name) => link("usage", { prefix, by: name })} />
+      <SeparatorMenu />
       <a class="button" href={link("keys", { prefix })}>
         Browse
       </a>
@@ -96,7 +119,14 @@ export function UsagePage({ params, session }: PageProps): VNode {
   return (
     <>
       <Card title={<Breadcrumbs prefix={prefix} href={(to) => link("usage", { prefix: to, by })} />} actions={actions}>
-        <Loaded query={query}>{(usage) => <Groups usage={usage} prefix={prefix} by={by} />}</Loaded>
+        <Loaded query={query}>
+          {(usage) => (
+            <>
+              <CompactionHint usage={usage} />
+              <Groups usage={usage} prefix={prefix} by={by} />
+            </>
+          )}
+        </Loaded>
       </Card>
       {session.admin ? (
         <Activity member={session.member} />
