@@ -25,7 +25,12 @@ def wait_for_schedule(here, name, reason):
 
 def wait_for_archived_keys(cluster, count):
     def restorable():
-        return run_task(cluster, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]["keys"] == count
+        try:
+            return run_task(cluster, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]["keys"] == count
+        except AssertionError as error:
+            if "EmptySnapshot" in str(error):  # The first write has not been archived yet.
+                return False
+            raise
 
     wait_for(f"{count} keys in the archive", restorable, 300)
 

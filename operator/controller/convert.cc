@@ -87,6 +87,7 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.store_id = plan::short_hash(c.spec.store + crd::text_of(c.spec.jobs));
   out.begins_with_restore = c.spec.begins_with_restore;
   if (c.spec.begins_with_restore) out.bootstrap_id = "bootstrap-" + plan::short_hash(c.spec.restore_source);
+  out.restores_volume = crd::json_of(c.spec.restore_source).contains("dataVolume");
   out.has_bootstrap_source = !c.spec.restore_source.empty();
   out.restores_total_loss = c.spec.restores_total_loss;
   out.restores_earlier_data = c.spec.restore_if_exists || out.restores_total_loss;

@@ -235,6 +235,7 @@ static void map_fields(Fields& f, plan::StoreCheck& c) {
   f.field("lost", c.lost);
   f.field("missing", c.missing);
   f.field("ahead", c.ahead);
+  f.field("unusedVolume", c.unused_volume);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {

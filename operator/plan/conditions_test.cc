@@ -43,7 +43,6 @@ TEST_F(Conditions, AdoptedVolumesThatAreBehindTheirBackupsAreReported) {
   o_.cluster.has_store = o_.cluster.journal.store_check.pending = true;
   o_.cluster.journal.founding_uid = "founder";
   o_.replication = {.role = Role::kPrimary, .revision = 2, .ancestry = {{1}}};
-  o_.replication.timelines = {1};
   o_.replication.records_ancestry = true;
   Job& job = o_.jobs.emplace_back();
   job.name = child_name(o_.cluster.name, task_name(Task::kList), o_.cluster.uid + "/0/");
@@ -54,9 +53,17 @@ TEST_F(Conditions, AdoptedVolumesThatAreBehindTheirBackupsAreReported) {
   backup.cluster_uid = "founder";
   backup.timeline = 1;
   backup.revision = 7;
+  EXPECT_EQ(condition("EarlierData"), "Unknown/CheckingStore");
+  const Journal before = o_.cluster.journal;
   write_journal();
   o_.replication.revision = 100;  // Other writes have reused the revisions.
   EXPECT_EQ(condition("EarlierData"), "True/VolumesOutdated");
+
+  backup.cluster_uid = "another";
+  backup.timeline = 2;
+  o_.cluster.journal = before;
+  write_journal();
+  EXPECT_EQ(condition("EarlierData"), "True/UnusedData");
 }
 
 TEST_F(Conditions, AFullStoreIsNotAvailableAndWarnsBefore) {

@@ -29,6 +29,38 @@ bool began_empty(const Journal& journal) {
          journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
 }
 
+// Reports what a cluster has left unused, although it did not start empty.
+std::optional<Condition> unused_data(const Observed& o, const std::string& or_ignore) {
+  const Journal& journal = o.cluster.journal;
+  const StoreCheck& check = journal.store_check;
+  const auto report = [](const char* reason, std::string text) {
+    return Condition{"EarlierData", Truth::kTrue, reason, std::move(text)};
+  };
+  if (const Volume* v = find_volume(o, check.unused_volume); v != nullptr && !v->terminating)
+    return report(
+        "UnusedData",
+        "the cluster was restored from a backup, but PersistentVolumeClaim " + v->name +
+            " of an earlier cluster may have later writes: restore that claim with a FairleadRestore, delete it, or " +
+            or_ignore);
+  if (check.ahead.timeline == 0 || journal.last_restore || journal.seeded) return std::nullopt;
+  if (check.ahead.cluster_uid != journal.founding_uid)
+    return report("UnusedData",
+                  "the cluster has started on volumes that lack the data of another cluster with this name in " +
+                      place_in_store(check.ahead) +
+                      ": restore it with a FairleadRestore that has allowOtherCluster: true, or " + or_ignore);
+  return report(
+      "VolumesOutdated",
+      "the cluster has started on volumes that lack writes that are in " + place_in_store(check.ahead) +
+          ": restore that backup. To keep the current data instead, save a new backup and restore it by its name, "
+          "because automatic restores would prefer the higher revision");
+}
+
+Condition unchecked(const Observed& o) {
+  const std::string type = "EarlierData", error = store_error(o);
+  if (error.empty()) return {type, Truth::kUnknown, "CheckingStore", "looking for backups of an earlier cluster"};
+  return {type, Truth::kUnknown, "StoreUnreadable", "the backup store cannot be read: " + error};
+}
+
 }  // namespace
 
 bool resume_on_volumes(Round& r) {
@@ -120,13 +152,8 @@ Condition earlier_data_condition(const Observed& o) {
     return {type, Truth::kTrue, "SourceLacksData",
             "the cluster has copied its source, but there are writes that the source lacks in " +
                 place_in_store(*backup) + ": restore them on the primary, or " + or_ignore};
-  if (const Snapshot& ahead = journal.store_check.ahead;
-      ahead.timeline != 0 && !journal.last_restore && !journal.seeded)
-    return {
-        type, Truth::kTrue, "VolumesOutdated",
-        "the cluster has started on volumes that lack writes that are in " + place_in_store(ahead) +
-            ": restore that backup. To keep the current data instead, save a new backup and restore it by its name, "
-            "because automatic restores would prefer the higher revision"};
+  if (std::optional<Condition> unused = unused_data(o, or_ignore)) return *std::move(unused);
+  if (!journal.founding_uid.empty() && !journal.last_restore && store_is_unchecked(o.cluster)) return unchecked(o);
   if (!began_empty(journal) || was_standby) return none;
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {
@@ -141,10 +168,7 @@ Condition earlier_data_condition(const Observed& o) {
     return {type, Truth::kTrue, "StartedEmpty",
             "the cluster started empty, but an earlier cluster with this name has data in " + found +
                 ": restore it with a FairleadRestore that has allowOtherCluster: true, or " + or_ignore};
-  if (!store_is_unchecked(o.cluster)) return none;
-  const std::string error = store_error(o);
-  if (error.empty()) return {type, Truth::kUnknown, "CheckingStore", "looking for backups of an earlier cluster"};
-  return {type, Truth::kUnknown, "StoreUnreadable", "the backup store cannot be read: " + error};
+  return store_is_unchecked(o.cluster) ? unchecked(o) : none;
 }
 
 }  // namespace fairlead::plan

@@ -158,7 +158,8 @@ struct StoreCheck {
   Snapshot lost;  // the newest data of that cluster
   // A backup with writes that the source lacked. Later backups name it, so that a recreated cluster still reports it.
   Snapshot missing;
-  Snapshot ahead;  // a backup of this cluster with writes that its adopted volumes lacked
+  Snapshot ahead;  // a backup with writes that the adopted volumes lacked
+  std::string unused_volume;  // the claim of an earlier cluster's last member, which a bootstrap restore passed over
 
   bool operator==(const StoreCheck&) const = default;
 };
@@ -221,6 +222,7 @@ struct Cluster {
   bool begins_with_restore = false;
   // That restore is recorded under this ID, so that an unchanged manifest does not discard the writes that followed it.
   std::string bootstrap_id;
+  bool restores_volume = false;
   bool has_bootstrap_source = false;  // It does not use the newest data in the cluster's store.
   bool restores_total_loss = false;
   bool restores_earlier_data = false;  // spec.bootstrap.restoreIfExists, or implied

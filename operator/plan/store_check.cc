@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "operator/plan/pair.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -31,9 +30,9 @@ void record_error(Round& r, const std::string& error) {
 
 // A backup of an ancestor timeline may have writes that a restore has discarded on purpose.
 bool is_ahead_of_primary(const ReplicationState& state, const Snapshot& backup) {
-  const bool of_ancestor =
-      backup.timeline != state.timeline() && std::ranges::count(state.ancestry, backup.timeline, &Branch::id) != 0;
-  return state.role == Role::kPrimary && !of_ancestor && lacks_writes_of(state, backup);
+  if (state.role != Role::kPrimary || !state.records_ancestry || backup.timeline == 0) return false;
+  if (backup.timeline == state.ancestry.back().id) return backup.revision > state.revision;
+  return std::ranges::count(state.ancestry, backup.timeline, &Branch::id) == 0;
 }
 
 void record_listing(Round& r, const Job& job) {
@@ -50,7 +49,11 @@ void record_listing(Round& r, const Job& job) {
   }
   if (const auto newest = std::ranges::find_if(job.histories, is_earlier); newest != job.histories.end())
     check.found = *newest;
-  if (own != job.histories.end() && is_ahead_of_primary(r.o.replication, *own)) check.ahead = *own;
+  if (!r.journal.founding_uid.empty()) {
+    if (r.o.replication.role == Role::kUnknown && !all_data_lost(r.o)) return r.wake_at(r.o.now_ms + kListCheckMs);
+    if (is_ahead_of_primary(r.o.replication, check.found)) check.ahead = check.found;
+    if (own != job.histories.end() && is_ahead_of_primary(r.o.replication, *own)) check.ahead = *own;
+  }
   if (continues_earlier_data(r.cluster)) {
     add_restore_ids(next, job.restore_ids);
     check.missing = job.missing;

@@ -94,6 +94,19 @@ TEST_F(Backups, WhatCannotWorkIsRefused) {
   w.jobs.hangs = true;
   EXPECT_EQ(restore(R"({"timeoutSeconds": 20})"), "JobFailed");
   EXPECT_EQ(w.member(0), member);
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "False/NoEarlierData");
+}
+
+TEST_F(Backups, ABootstrapRestoreReportsTheVolumesThatItPassesOver) {
+  change(w, kClusters, "demo", R"({"storage": {"reclaim": "Retain"}})");
+  back_up(w);
+  Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  spec["bootstrap"]["mode"] = "Restore";
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "True/UnusedData");
   EXPECT_EQ(w.count(kube::gvr::kPersistentVolumeClaims), 1U);
 }
 
