@@ -1,5 +1,5 @@
 // Converts a value to the text of an editor and back, and undoes an earlier change to a value.
-import { applyPatch, structuredPatch } from "diff";
+import { diffArrays } from "diff";
 import { type Bytes, escapeBytes, type Text, toBytes, toPrintableText, unescapeBytes } from "./bytes";
 import { compactJson, indentJson, isJson } from "./json";
 
@@ -28,20 +28,47 @@ export function bytesOf({ text, encoding }: Draft): Bytes {
   return toBytes(encoding === "json" && isJson(text) ? compactJson(text) : text);
 }
 
+/** Replaces the lines from `start` up to `end`. */
+interface Edit {
+  start: number;
+  end: number;
+  lines: string[];
+}
+
+function editsOf(from: string[], to: string[]): Edit[] | undefined {
+  const parts = diffArrays(from, to, { maxEditLength: 2000 });
+  const edits: Edit[] = [];
+  let at = 0;
+  for (const { added, removed, value } of parts ?? []) {
+    if ((added || removed) && edits.at(-1)?.end !== at) edits.push({ start: at, end: at, lines: [] });
+    if (!added) at += value.length;
+    const last = edits.at(-1);
+    if (last && added) last.lines = last.lines.concat(value);
+    if (last && removed) last.end = at;
+  }
+  return parts && edits;
+}
+
 /** Takes the change from `before` to `after` out of `current`. Returns undefined if later changes are in the way. */
 export function undoChange(before: Bytes, after: Bytes, current: Bytes): Bytes | undefined {
   if (current === after) return before;
   const [from, to, now] = [after, before, current].map((value) => formattedDraftOf(value) ?? draftOf(value)) as [Draft, Draft, Draft];
   if (now.encoding === "escaped" || from.encoding !== now.encoding || to.encoding !== now.encoding) return undefined;
-  // Less context is tried only if it leaves one place where each part of the change fits.
-  for (const context of [3, 1, 0]) {
-    const patch = structuredPatch("", "", `${from.text}\n`, `${to.text}\n`, "", "", { context, maxEditLength: 2000 });
-    const fitsOnce = (lines: string[]): boolean => {
-      const old = lines.filter((line) => line[0] !== "+").map((line) => line.slice(1));
-      return old.length > 0 && `\n${now.text}\n`.split(`\n${old.join("\n")}\n`).length === 2;
-    };
-    const text = patch?.hunks.every(({ lines }) => fitsOnce(lines)) && applyPatch(`${now.text}\n`, patch);
-    if (text && (now.encoding !== "json" || isJson(text))) return bytesOf({ ...now, text: text.slice(0, -1) });
-  }
-  return undefined;
+  let lines = from.text.split("\n");
+  const [undo, later] = [editsOf(lines, to.text.split("\n")), editsOf(lines, now.text.split("\n"))];
+  if (!undo || !later) return undefined;
+
+  // As in git, edits of adjacent lines conflict, unless the later one has only changed the values of named fields.
+  const nameOf = (line = ""): string | undefined => /^[^:=]*[:=]/.exec(line)?.[0];
+  const keepsNames = (edit: Edit): boolean =>
+    edit.lines.length === edit.end - edit.start &&
+    edit.lines.every((line, i) => nameOf(line) && nameOf(line) === nameOf(lines[edit.start + i]));
+  const conflict = (a: Edit, b: Edit): boolean =>
+    keepsNames(b) ? a.start < b.end && b.start < a.end : a.start <= b.end && b.start <= a.end;
+  if (undo.some((a) => later.some((b) => conflict(a, b)))) return undefined;
+
+  for (const edit of [...undo, ...later].sort((a, b) => b.start - a.start || b.end - a.end))
+    lines = lines.slice(0, edit.start).concat(edit.lines, lines.slice(edit.end));
+  const text = lines.join("\n");
+  return now.encoding === "json" && !isJson(text) ? undefined : bytesOf({ ...now, text });
 }

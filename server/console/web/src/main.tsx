@@ -144,7 +144,7 @@ function App(): VNode {
           member.
         </p>
       )}
-      {query.data && !query.data.has_leader && !disconnected && (
+      {query.data && !query.data.has_leader && !query.error && (
         <p class="notice warn" role="alert">
           <strong>This member has no leader.</strong> Its data may be out of date, and writes fail.
         </p>

@@ -62,9 +62,17 @@ test("YAML keeps strings that look like other types", () => {
 test("undoing a change keeps later ones", () => {
   assert.equal(undoChange("\0", "\x01", "\x01"), "\0");
   assert.equal(undoChange('{"a":1,"b":1}', '{"a":2,"b":1}', '{"a":2,"b":2}'), '{"a":1,"b":2}');
-  assert.equal(undoChange("a\r\nb", "A\r\nb", "z\r\nA\r\nb"), "z\r\na\r\nb");
+  assert.equal(undoChange("a\r\nb", "a\r\nB", "z\r\na\r\nB"), "z\r\na\r\nb");
   assert.equal(undoChange("a", "b", "c"), undefined);
   assert.equal(undoChange("1\nold", "1\nnew", "2\nnew\n3\nnew"), undefined);
+});
+
+test("undoing a change does not touch a similar line elsewhere", () => {
+  const [changed, other] = ["staging:\n  replicas: 3\n", "prod:\n  replicas: 3\n"];
+  assert.equal(undoChange(`staging:\n  replicas: 0\n${other}`, changed + other, other), undefined);
+  assert.equal(undoChange(`${other}staging:\n  replicas: 0\n`, other + changed, other), undefined);
+  assert.equal(undoChange('{"a":{"on":false}}', '{"a":{"on":true}}', '{"b":{"on":true}}'), undefined);
+  assert.equal(undoChange('{"a":{"on":false},"b":{"on":true}}', '{"a":{"on":true},"b":{"on":true}}', '{"b":{"on":true}}'), undefined);
 });
 
 test("Kubernetes objects are decoded", () => {
