@@ -4,55 +4,56 @@
 
 namespace fairlead::net {
 
-InputWindows::~InputWindows() {
-  if (timer_ != 0) core_.loop.cancel_timer(timer_);
-}
-
 void InputWindows::consume_in_turn(int32_t stream, size_t bytes, bool inside_large_request) {
-  if (inside_large_request && !admitted_.contains(stream) && (is_short_of_memory() || is_congested())) {
+  const bool must_wait = core_.input_bytes > core_.options.input_bytes_max || is_congested(core_);
+  if (inside_large_request && must_wait && !admitted_.contains(stream)) {
     const auto [entry, is_new] = withheld_.try_emplace(stream, 0);
     entry->second += bytes;
     core_.stats.requests_delayed += is_new ? 1 : 0;
-    return admit_waiting();
+    return join_queue();
   }
   if (const auto earlier = withheld_.extract(stream)) bytes += earlier.mapped();
   nghttp2_session_consume_stream(h2_, stream, bytes);
+  if (withheld_.empty()) leave_queue();
   if (!inside_large_request) forget(stream);
 }
 
 void InputWindows::forget(int32_t stream) {
   withheld_.erase(stream);
-  has_completed_ |= admitted_.erase(stream) != 0;
-  admit_waiting();
+  if (withheld_.empty()) leave_queue();
+  if (admitted_.erase(stream) != 0) admit_next(core_);
 }
 
-void InputWindows::admit_waiting() {
-  constexpr io::Nanos kPollInterval = 5 * io::kMillisecond;
-  if (withheld_.empty() || timer_ != 0) return;
-  if (is_congested()) {
-    timer_ = core_.loop.add_timer(core_.loop.now() + kPollInterval, [this] {
-      timer_ = 0;
-      admit_waiting();
-    });
-    return;
-  }
-  // Each admitted request may still grow to the largest size.
-  const auto fits = [this] {
-    return core_.input_bytes + admitted_.size() * core_.options.message_bytes_max <= core_.options.input_bytes_max;
-  };
-  while (!withheld_.empty() && (admitted_.empty() || fits())) admit_oldest();
+void InputWindows::join_queue() {
+  if (!place_) place_ = core_.input_queue.insert(core_.input_queue.end(), this);
+  schedule_admission(core_);
 }
 
-void InputWindows::admit_oldest() {
-  const auto oldest = withheld_.extract(withheld_.begin());
-  admitted_.insert(oldest.key());
-  nghttp2_session_consume_stream(h2_, oldest.key(), oldest.mapped());
-  if (!connection_.dead()) connection_.mark_dirty();
+void InputWindows::leave_queue() {
+  if (const auto place = std::exchange(place_, std::nullopt)) core_.input_queue.erase(*place);
+  if (core_.input_queue.empty() && core_.input_timer != 0) core_.loop.cancel_timer(std::exchange(core_.input_timer, 0));
 }
 
-void InputWindows::sweep() {
-  if (!std::exchange(has_completed_, false) && !withheld_.empty()) admit_oldest();
-  admit_waiting();
+void InputWindows::schedule_admission(Core& core) {
+  constexpr io::Nanos kAdmissionInterval = 5 * io::kMillisecond;
+  if (core.input_timer != 0 || core.input_queue.empty()) return;
+  core.input_timer = core.loop.add_timer(core.loop.now() + kAdmissionInterval, [&core] {
+    core.input_timer = 0;
+    admit_next(core);
+    schedule_admission(core);
+  });
+}
+
+void InputWindows::admit_next(Core& core) {
+  if (core.input_queue.empty() || is_congested(core)) return;
+  InputWindows& next = *core.input_queue.front();
+  core.input_queue.splice(core.input_queue.end(), core.input_queue, core.input_queue.begin());
+  const auto oldest = next.withheld_.extract(next.withheld_.begin());
+  if (next.withheld_.empty()) next.leave_queue();
+  if (next.connection_.dead()) return;
+  next.admitted_.insert(oldest.key());
+  nghttp2_session_consume_stream(next.h2_, oldest.key(), oldest.mapped());
+  next.connection_.mark_dirty();
 }
 
 }  // namespace fairlead::net

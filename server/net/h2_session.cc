@@ -279,7 +279,6 @@ bool H2Session::stalled(io::Nanos now) const {
 
 Status H2Session::sweep(io::Nanos now) {
   const ServerOptions& o = core_.options;
-  input_.sweep();
   if (draining_ && !final_goaway_) {  // the client did not answer our ping within a sweep
     final_goaway_ = true;
     nghttp2_submit_goaway(h2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h2_), NGHTTP2_NO_ERROR,
@@ -300,7 +299,7 @@ Status H2Session::sweep(io::Nanos now) {
 }
 
 io::Nanos H2Session::quiet_until() const {
-  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty() || input_.has_waiting()) return 0;
+  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty() ) return 0;
   io::Nanos interval = core_.options.ping_interval;
   return interval > 0 ? connection_.last_read() + interval : INT64_MAX;
 }

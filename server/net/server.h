@@ -41,7 +41,7 @@ struct ServerOptions {
   // Unread answers of one connection: above it, further calls wait undecided until the client has
   // read; those that have short answers (MayBeLong) above twice as much.
   size_t connection_queue_bytes_max = 16 * 1024 * 1024;
-  // While unfinished requests take more than this on one thread, each connection receives its large ones in turn.
+  // While unfinished requests take more than this on one thread, the large ones are received in turn.
   size_t input_bytes_max = 16 * 1024 * 1024;
   // Clients may send the first window of each stream without asking. Above this total for one connection, the stream
   // that adds to it is refused.

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -17,6 +18,7 @@
 namespace fairlead::net {
 
 class Connection;
+class InputWindows;
 class GrpcCall;
 class Reactor;
 struct Link;
@@ -59,6 +61,8 @@ struct Core {
   std::function<void()> check_memory;  // may close any connection, so no session may be running
   size_t unchecked_bytes = 0;          // growth of the buffers since then
   std::vector<std::shared_ptr<Reactor>> reactors;  // empty in a reactor's own Core
+  std::list<InputWindows*> input_queue;  // see h2_input.h
+  io::TimerId input_timer = 0;
   size_t input_bytes = 0;  // of the HTTP/2 requests on this loop that have not been handed to their methods
   std::shared_ptr<std::atomic<bool>> congested = std::make_shared<std::atomic<bool>>();  // shared with the reactors
   bool draining = false;

@@ -58,7 +58,7 @@ class Proposals {
   // While pending_bytes() exceeds `bytes`, only small entries that add no data are accepted (deletes, alarms).
   void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
   // Whether clients should wait before they send more large writes.
-  bool congested() const { return pending_bytes_ > std::min(client_bytes_max_, kProposalBytesMax) / 4; }
+  bool congested() const { return pending_bytes_ > std::min(client_bytes_max_ / 4, 2 * kProposeBatchBytesMax); }
   bool awaits(const state::Envelope& entry) const {  // whether a local request is waiting for this entry
     return entry.proposer == replica_.id() && pending_.contains(entry.request);
   }
