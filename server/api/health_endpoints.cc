@@ -7,6 +7,8 @@
 namespace fairlead::api {
 namespace {
 
+Status err_not_serving() { return unavailable("the member has not opened its client ports yet"); }
+
 struct Check {
   std::string_view name;
   bool ready_only;  // not part of /livez
@@ -49,6 +51,7 @@ void HealthEndpoints::health(const net::HttpRequest& request, net::HttpReplyPtr 
   if (std::string reason = alarm_reason(request.query_values("exclude")); !reason.empty()) return answer(reason);
   if (!local && !node_.has_leader()) return answer("RAFT NO LEADER");
   if (local) return answer("");
+  if (!node_.published()) return answer(std::string(err_not_serving().message()));
   if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok())
     return answer(std::string(stalled.message()));
   node_.barrier().wait(
@@ -111,6 +114,7 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
   bool needs_barrier = only == "primary" || std::find(names.begin(), names.end(), "linearizable_read") != names.end();
   if (!needs_barrier) return answer(Status());
   if (!node_.has_leader()) return answer(node::err_no_leader());
+  if (!node_.published()) return answer(err_not_serving());
   if (node_.draining()) return answer(node::err_stopped());
   if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok()) return answer(stalled);
   node_.barrier().wait(answer);

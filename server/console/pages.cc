@@ -6,6 +6,7 @@
 #include "server/console/assets.h"
 #include "server/gateway/gateway.h"
 #include "server/net/gzip.h"
+#include "server/net/origin.h"
 
 namespace fairlead::console {
 namespace {
@@ -50,7 +51,8 @@ void serve_call(const io::World& world, net::Router& router, api::Api& api, cons
                 net::HttpReplyPtr reply) {
   // Another site can send this header only after a CORS preflight, which never succeeds here.
   const std::string_view site = request.header("sec-fetch-site");
-  if (request.header("x-fairlead-console").empty() || (!site.empty() && site != "same-origin"))
+  if (request.header("x-fairlead-console").empty() || (!site.empty() && site != "same-origin") ||
+      net::borrows_certificate(request))
     return reply->send(net::plain_error(403, "this path is only for the web console; use the gateway at /v3/"));
   std::string method = request.path.substr(kApiRoot.size());
   const bool used = method.starts_with("fairleadpb.Browse/") || method.starts_with("fairleadpb.Diagnostics/") ||
