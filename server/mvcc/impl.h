@@ -263,12 +263,15 @@ class KeyspaceImpl {
   std::map<SlotId, uint32_t> dropped_;
   HistoryLimits limits_;
   size_t floors_raised_ = 0;  // since the last trim_histories()
-  std::multiset<int64_t> pinned_;
-  std::map<Keyspace::Pin, int64_t> pins_;
-  Keyspace::Pin next_pin_ = 1;
-
-  std::optional<std::string> pack_from_;  // the next key of a running pack_keys()
-  size_t holes_left_ = 0;                 // the fewest bytes of holes since the last one
+  struct Pins {
+    std::multiset<int64_t> revisions;
+    std::map<Keyspace::Pin, int64_t> by_id;
+    Keyspace::Pin next_id = 1;
+  } pins_;
+  struct Packing {
+    std::optional<std::string> from;  // the next key of a running pack_keys()
+    size_t holes_left = 0;            // the fewest bytes of holes since the last one
+  } packing_;
 
   // checkpoint
   int64_t frozen_revision_ = 1;

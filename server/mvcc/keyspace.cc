@@ -56,24 +56,24 @@ Keyspace::Pin Keyspace::pin(int64_t revision) {
 Keyspace::Pin Keyspace::pin_compacted(int64_t revision) {
   CHECK(revision >= impl_->compaction_.target(), "cannot pin a revision that is being dropped");
   CHECK(!unloaded());
-  impl_->pinned_.insert(revision);
-  impl_->pins_[impl_->next_pin_] = revision;
-  return impl_->next_pin_++;
+  impl_->pins_.revisions.insert(revision);
+  impl_->pins_.by_id[impl_->pins_.next_id] = revision;
+  return impl_->pins_.next_id++;
 }
 void Keyspace::unpin(Pin pin) {
-  auto it = impl_->pins_.find(pin);
-  CHECK(it != impl_->pins_.end(), "revision is not pinned");
-  impl_->pinned_.erase(impl_->pinned_.find(it->second));
-  impl_->pins_.erase(it);
+  auto it = impl_->pins_.by_id.find(pin);
+  CHECK(it != impl_->pins_.by_id.end(), "revision is not pinned");
+  impl_->pins_.revisions.erase(impl_->pins_.revisions.find(it->second));
+  impl_->pins_.by_id.erase(it);
 }
 void Keyspace::advance_pin(Pin pin, int64_t revision) {
-  auto it = impl_->pins_.find(pin);
-  CHECK(it != impl_->pins_.end() && it->second <= revision, "a pin can only move forward");
-  impl_->pinned_.erase(impl_->pinned_.find(std::exchange(it->second, revision)));
-  impl_->pinned_.insert(revision);
+  auto it = impl_->pins_.by_id.find(pin);
+  CHECK(it != impl_->pins_.by_id.end() && it->second <= revision, "a pin can only move forward");
+  impl_->pins_.revisions.erase(impl_->pins_.revisions.find(std::exchange(it->second, revision)));
+  impl_->pins_.revisions.insert(revision);
 }
 std::optional<int64_t> Keyspace::lowest_pin() const {
-  return impl_->pinned_.empty() ? std::nullopt : std::optional(*impl_->pinned_.begin());
+  return impl_->pins_.revisions.empty() ? std::nullopt : std::optional(*impl_->pins_.revisions.begin());
 }
 
 void Keyspace::cache(Position position, const ColdRecords::Entry& entry) { impl_->cache(position, entry); }
@@ -108,7 +108,7 @@ std::unique_ptr<BulkLoader> Keyspace::load(int64_t revision, int64_t compact_rev
 }
 
 Keyspace Keyspace::unload() {
-  CHECK(impl_->pins_.empty(), "cannot unload the index while reads are open");
+  CHECK(impl_->pins_.by_id.empty(), "cannot unload the index while reads are open");
   unloaded_stats_ = stats();
   Keyspace old(impl_->options_);
   std::swap(impl_, old.impl_);

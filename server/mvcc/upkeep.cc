@@ -42,7 +42,7 @@ void KeyspaceImpl::set_place(Slot& slot, Place place) {
 // ---- Compaction ----
 
 int64_t KeyspaceImpl::compact_target() const {
-  return pinned_.empty() ? compact_revision_ : std::min(compact_revision_, *pinned_.begin());
+  return pins_.revisions.empty() ? compact_revision_ : std::min(compact_revision_, *pins_.revisions.begin());
 }
 
 bool KeyspaceImpl::dies(int64_t main, bool tombstone, int64_t next_main, int64_t target) {
@@ -138,7 +138,7 @@ bool KeyspaceImpl::compact_slice(size_t keys) {
 // What puts have added since the last call comes on top of `revisions`, so that trimming keeps up with any load.
 bool KeyspaceImpl::trim_histories(size_t revisions) {
   if (running_ || limits_.size() == 0) return false;
-  const int64_t lowest_pin = pinned_.empty() ? kNewest : *pinned_.begin();
+  const int64_t lowest_pin = pins_.revisions.empty() ? kNewest : *pins_.revisions.begin();
   size_t budget = std::max<size_t>(1, revisions) + std::exchange(floors_raised_, 0);
   while (const std::optional<HistoryLimits::Trim> trim = limits_.next_trim(lowest_pin)) {
     if (budget == 0) return true;
@@ -158,22 +158,22 @@ bool KeyspaceImpl::trim_histories(size_t revisions) {
 bool KeyspaceImpl::pack_keys(size_t keys) {
   constexpr size_t kHoleBytesMin = 1 << 20, kHoleShare = 16;
   const KeyStore& store = slots_.keys();
-  holes_left_ = std::min(holes_left_, store.hole_bytes());
-  if (!pack_from_ && store.hole_bytes() < holes_left_ + kHoleBytesMin + store.bytes() / kHoleShare) return false;
+  packing_.holes_left = std::min(packing_.holes_left, store.hole_bytes());
+  if (!packing_.from && store.hole_bytes() < packing_.holes_left + kHoleBytesMin + store.bytes() / kHoleShare) return false;
   if (running_ || deferred_.frozen_revision != 0 || compaction_pending()) return false;
-  const std::string from = std::exchange(pack_from_, std::nullopt).value_or("");
+  const std::string from = std::exchange(packing_.from, std::nullopt).value_or("");
   StoredKey previous;
   size_t work = 0;
   for_each_key(Interval(from, std::string_view("\0", 1)), [&](SlotId id, bool) {
     if (work++ > keys) {
-      pack_from_ = slots_.key(id).to_string();
+      packing_.from = slots_.key(id).to_string();
       return false;
     }
     if (!KeyStore::is_long(slots_[id].key)) previous = slots_.store_key_again(id, previous);
     return true;
   });
-  if (!pack_from_) holes_left_ = store.hole_bytes();
-  return pack_from_.has_value();
+  if (!packing_.from) packing_.holes_left = store.hole_bytes();
+  return packing_.from.has_value();
 }
 
 // ---- Cache ----

@@ -221,7 +221,7 @@ def test_wrong_peer_names_are_found_without_a_quorum(work, pki):
     for member in cluster:
         member.initial_cluster = cluster.initial_cluster
         member.spawn()
-    wait_for("the finding", lambda: "has the wrong peer certificate" in json.dumps(doctor(cluster.endpoints)[2]))
+    wait_for("the finding", lambda: "has the wrong peer certificate" in json.dumps(report(cluster.endpoints, "doctor", "--sample=0s")[2]))
 
 
 class SlowDisk:
