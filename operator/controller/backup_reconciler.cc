@@ -124,9 +124,11 @@ class BackupRound {
     o_.awaits_data = journal.gate != plan::Gate::kOpen || read_condition(*cluster, "Replicating").reason == "Seeding";
     if (journal.seeded) o_.seeded_line = journal.ancestry;
     o_.in_drill = read_condition(*cluster, "Replicating").reason == "Drill";
-    if (const plan::TaskState earlier = read_condition(*cluster, "EarlierData"); earlier.reason == "StoreUnreadable")
-      o_.store_error = earlier.message;
-    o_.restoring = cluster_.status.journal.restore.has_value();
+    const plan::TaskState earlier = read_condition(*cluster, "EarlierData");
+    if (earlier.reason == "StoreUnreadable") o_.store_error = earlier.message;
+    // A backup that is ahead of the volumes is the only copy of some writes, and waits for the user to restore it.
+    o_.restoring =
+        journal.restore.has_value() || earlier.reason == "VolumesOutdated" || earlier.reason == "CheckingStore";
     return {};
   }
 

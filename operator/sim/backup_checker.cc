@@ -134,9 +134,10 @@ void BackupChecker::check_job_creation(const Json& job) {
           "a Job must not mount a service account token");
   expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), rule::kCheckOwnership,
           "the cluster's Services would select a Job's pod");
+  const std::string founder = string_at(cluster, {"status", "intent", "foundingUID"});
   if (has(command, "save"))
-    expect_(has(command, "--name=" + kube::uid_of(cluster)), rule::kBackupsNeverOverwritten,
-            "the backup's --name must be the cluster's UID");
+    expect_(has(command, "--name=" + (founder.empty() ? kube::uid_of(cluster) : founder)),
+            rule::kBackupsNeverOverwritten, "the backup's --name must be the UID that the cluster was founded with");
   if (const Json& owner = kube::controller_of(job);
       at(owner, {"kind"}) == "FairleadOperation" && !has(command, "list")) {
     expect_(++run_counts_[string_at(owner, {"uid"})] == 1, rule::kIntentBeforeEffect, "runs a role change twice");

@@ -94,7 +94,7 @@ TEST_F(Backups, WhatCannotWorkIsRefused) {
   w.jobs.hangs = true;
   EXPECT_EQ(restore(R"({"timeoutSeconds": 20})"), "JobFailed");
   EXPECT_EQ(w.member(0), member);
-  EXPECT_EQ(w.status_and_reason("EarlierData"), "False/NoEarlierData");
+  EXPECT_EQ(w.count(kube::gvr::kPersistentVolumeClaims), 1U);
 }
 
 TEST_F(Backups, ABootstrapRestoreReportsTheVolumesThatItPassesOver) {
@@ -107,7 +107,6 @@ TEST_F(Backups, ABootstrapRestoreReportsTheVolumesThatItPassesOver) {
   create(w, kClusters, "demo", spec.dump());
   settle();
   EXPECT_EQ(w.status_and_reason("EarlierData"), "True/UnusedData");
-  EXPECT_EQ(w.count(kube::gvr::kPersistentVolumeClaims), 1U);
 }
 
 TEST_F(Backups, RootHasTodaysPasswordAfterARestore) {
@@ -258,6 +257,24 @@ TEST_F(Backups, AStandbyNamesTheCopiedCertificateThatExpires) {
   settle();
   EXPECT_TRUE(kube::string_at(w.condition("PairHealthy"), {"message"})
                   .starts_with("the client certificate in Secret source expires at 2026-04-01"));
+}
+
+TEST_F(Backups, RetentionKeepsABackupThatIsAheadOfTheVolumes) {
+  change(w, kClusters, "demo", R"({"storage": {"reclaim": "Retain"}, "bootstrap": {"restoreIfExists": true}})");
+  configure_store(w);
+  create(w, kSchedules, "s", R"({"schedule": "@hourly", "immediate": true, "retention": {"last": 1}})");
+  settle();
+  const Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  const std::string url = w.jobs.stored.begin()->first;
+  w.jobs.stored.at(url).contents.revision += 1000;
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  w.server.advance_ms(3'600'000);
+  settle();
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "True/VolumesOutdated");
+  EXPECT_TRUE(w.jobs.stored.size() > 1 && w.jobs.stored.contains(url));
 }
 
 TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {
