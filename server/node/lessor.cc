@@ -79,6 +79,13 @@ void Lessor::on_state_loaded() {
   }
 }
 
+// A renewal that waits here would reach the new leader too late, if this member has handed over because it is slow.
+void Lessor::demote() {
+  clock_.demote();
+  for (auto& [id, waiting] : renewing_)
+    if (waiting) replica_.post([done = std::exchange(waiting, nullptr)] { done(err_leader_changed(), 0); });
+}
+
 // Only a primary cluster has lease timers.
 void Lessor::on_role_changed() {
   clock_.demote();
@@ -107,7 +114,7 @@ void Lessor::tick() {
     auto end_leases = [this] {
       if (!replica_.raft->is_leader() || replica_.stopping) return;
       if (!PLANTED(kRenewalNotAwaited))
-        for (int64_t id : renewing_) clock_.postpone(id, now_ms());
+        for (const auto& [id, waiting] : renewing_) clock_.postpone(id, now_ms());
       for (int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
         ++replica_.stats.leases_expired;
         proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
@@ -191,10 +198,12 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone resp
 // One read barrier serves all keepalives of an iteration. It proves that no other leader was elected before `asked`,
 // but one may be elected immediately afterwards. That leader restarts every lease with its TTL plus an election
 // timeout, which covers a renewal answered up to an election timeout after `asked`. After that, the caller must retry.
-void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone done) {
-  const auto waiting = renewing_.insert(renewing_.end(), id);
-  barrier_.wait([this, id, waiting, asked = replica_.now(), done = std::move(done)](const Status& status) {
+void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone respond) {
+  const auto waiting = renewing_.emplace(renewing_.end(), id, std::move(respond));
+  barrier_.wait([this, id, waiting, asked = replica_.now()](const Status& status) {
+    const KeepAliveDone done = std::move(waiting->second);
     renewing_.erase(waiting);
+    if (!done) return;
     if (status.is_ok() && is_recent(asked)) return renew(id, done);
     // The client has asked in time, and will ask again.
     if (!PLANTED(kRenewalNotAwaited)) clock_.postpone(id, now_ms());
@@ -221,11 +230,11 @@ void Lessor::renew(int64_t id, const KeepAliveDone& done) {
     case mvcc::LeaseClock::Renewal::State::kNotLeader:
       return done(err_leader_changed(), 0);
     case mvcc::LeaseClock::Renewal::State::kCheckpointed: {
-      const auto waiting = renewing_.insert(renewing_.end(), id);
-      return checkpoint({{id, 0}}, [this, id, waiting, done](const Status& taken_back) {
+      const auto waiting = renewing_.emplace(renewing_.end(), id, done);
+      return checkpoint({{id, 0}}, [this, id, waiting](const Status& taken_back) {
+        const KeepAliveDone respond = std::move(waiting->second);
         renewing_.erase(waiting);
-        if (!taken_back.is_ok()) return done(taken_back, 0);
-        keep_alive_on_leader(id, done);
+        if (respond) taken_back.is_ok() ? keep_alive_on_leader(id, respond) : respond(taken_back, 0);
       });
     }
     case mvcc::LeaseClock::Renewal::State::kRevoking:

@@ -47,13 +47,13 @@ class Lessor {
   void on_state_loaded();
   void on_role_changed();
   void maybe_promote(const raft::SoftState& soft);  // starts tracking expiry on a new leader
-  void demote() { clock_.demote(); }
+  void demote();
 
  private:
   void tick();
   void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);  // replicates (ID, TTL) pairs
   void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
-  void keep_alive_on_leader(int64_t id, KeepAliveDone done);
+  void keep_alive_on_leader(int64_t id, KeepAliveDone respond);
   bool is_recent(io::Nanos asked) const { return replica_.now() - asked <= replica_.config.election_timeout; }
   void renew(int64_t id, const KeepAliveDone& done);
   void time_to_live_until(int64_t id, bool keys, io::Nanos deadline, TimeToLiveDone respond);
@@ -68,8 +68,8 @@ class Lessor {
   ReadBarrier& barrier_;
   PeerCalls& peer_calls_;
   SpaceMonitor& space_;
-  mvcc::LeaseClock clock_;       // tracks expiry on the leader
-  std::list<int64_t> renewing_;  // the leases whose renewals wait for a read barrier
+  mvcc::LeaseClock clock_;                                 // tracks expiry on the leader
+  std::list<std::pair<int64_t, KeepAliveDone>> renewing_;  // the renewals that wait for entries to be applied
 };
 
 }  // namespace fairlead::node

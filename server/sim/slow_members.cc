@@ -34,7 +34,7 @@ class SlowMemberScenario {
     grant(kAbandonedLease);
     if (ok()) prng_.chance(0.5) ? slow_down_leader() : slow_down_all();
     delays_ = {};
-    load_until(cluster_.now() + 10 * kSecond, false);
+    load_until(cluster_.now() + 10 * kSecond, 0);
     expect("the cluster did not recover", [this] { return settled(); });
     result_.hash ^= cluster_.world().scheduler().trace_hash();
     result_.events += cluster_.world().scheduler().events_run();
@@ -57,17 +57,20 @@ class SlowMemberScenario {
   void slow_down_leader() {
     const auto slow = static_cast<size_t>(cluster_.leader());
     delays_[slow] = prng_.between(5, 8) * kSecond;
-    load_until(cluster_.now() + 15 * kSecond, true);
-    if (ok() && cluster_.node(slow)->raft().is_leader()) fail("a slow leader did not hand over to a prompt follower");
+    const auto has_handed_over = [&] { return !cluster_.node(slow)->raft().is_leader(); };
+    // The followers answer their clients promptly, so only the leader can slow this load down.
+    load_until(cluster_.now() + 15 * kSecond, 8, has_handed_over);
+    if (ok() && !has_handed_over()) fail("a slow leader did not hand over to a prompt follower");
+    load_until(cluster_.now() + 8 * kSecond, 1);
   }
 
   void slow_down_all() {
     delays_.fill(prng_.between(5, 6) * kSecond);
     const Term before = cluster_.node(0)->raft().term();
-    load_until(cluster_.now() + 30 * kSecond, true);
+    load_until(cluster_.now() + 30 * kSecond, 1);
     if (ok() && cluster_.node(0)->raft().term().value > before.value + 2) fail("slow members passed leadership around");
     if (ok() && cluster_.node(0)->keyspace().lease(kAbandonedLease)) {
-      load_until(cluster_.now() + 120 * kSecond, true,
+      load_until(cluster_.now() + 120 * kSecond, 1,
                  [this] { return !cluster_.node(0)->keyspace().lease(kAbandonedLease); });
       if (ok() && cluster_.node(0)->keyspace().lease(kAbandonedLease))
         fail("an abandoned lease did not expire under load");
@@ -75,9 +78,9 @@ class SlowMemberScenario {
   }
 
   // One client writes through every member in turn. Another one renews its lease again a second after each response.
-  void load_until(io::Nanos end, bool writes, const std::function<bool()>& done = [] { return false; }) {
+  void load_until(io::Nanos end, int writes_per_step, const std::function<bool()>& done = [] { return false; }) {
     for (; ok() && cluster_.now() < end && !done(); cluster_.world().run_for(200 * kMillisecond)) {
-      if (writes) write();
+      for (int i = 0; i < writes_per_step; ++i) write();
       if (!is_renewing_ && cluster_.now() >= next_renewal_) renew();
       for (size_t m = 0; m < kMembers; ++m) check(*cluster_.node(m));
     }
@@ -104,7 +107,7 @@ class SlowMemberScenario {
   // A leader may have accepted one limit's worth of uncommitted entries before those were committed.
   void check(const node::Node& node) {
     const uint64_t unapplied = node.raft().commit().value - node.applied().value;
-    if (node.raft().is_leader() && unapplied > 4 * kUnappliedBytesMax / kValueBytes)
+    if (node.raft().is_leader() && unapplied > 3 * kUnappliedBytesMax / kValueBytes)
       fail("a leader holds " + std::to_string(unapplied) + " unapplied entries");
   }
 
