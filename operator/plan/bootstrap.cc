@@ -103,9 +103,11 @@ void begin_journal(Round& r) {
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
   journal.store_check.pending = true;
-  for (const Volume& v : r.o.volumes)
-    if (r.cluster.begins_with_restore && !r.cluster.restores_volume && v.labels.voters > 0)
-      journal.store_check.unused_volume = v.name;
+  for (const Volume& v : r.o.volumes) {
+    if (v.labels.voters <= 0) continue;
+    if (r.cluster.begins_with_restore && !r.cluster.restores_volume) journal.store_check.unused_volume = v.name;
+    if (!continues_earlier_data(r.cluster)) add_restore_ids(journal, v.labels.restore_ids);
+  }
   if (r.cluster.source == SourceKind::kCluster || r.cluster.begins_with_restore ||
       (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
     return r.write(std::move(journal), "BootstrapPlanned",

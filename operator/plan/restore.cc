@@ -61,12 +61,16 @@ class Restorer {
     if (r_.journal.last_restore && r_.journal.last_restore->uid == q_.uid) return first_member();
     const std::vector<std::string>& done = r_.journal.restore_ids;
     const bool runs_once = !q_.dry_run && !q_.automatic && !q_.id.empty();
-    if (runs_once && std::find(done.begin(), done.end(), q_.id) != done.end() && !PLANTED(kOperatorRestoresAgain))
+    const bool is_done = runs_once && std::ranges::count(done, q_.id) != 0 && !PLANTED(kOperatorRestoresAgain);
+    if (is_done && (continues_earlier_data(r_.cluster) || r_.journal.last_restore))
       return {Progress::kDone, "AlreadyRestored",
               "the restore with ID " + q_.id + " has already completed and will not run again"};
+    if (is_done && !r_.cluster.ignores_earlier_data)
+      return refused("OtherCluster", "an earlier cluster with this name has completed the restore with ID " + q_.id +
+                                         ", and repeating it would leave that cluster's later writes behind: restore "
+                                         "its newest data with another ID");
     // The backups of an earlier cluster record the IDs that it has completed.
-    if (runs_once && store_is_unchecked(r_.cluster) && continues_earlier_data(r_.cluster) &&
-        !r_.cluster.ignores_earlier_data)
+    if (runs_once && store_is_unchecked(r_.cluster) && !r_.cluster.ignores_earlier_data)
       return waiting("CheckingStore", "checking in the backup store whether this ID has already completed" +
                                           (store_error(r_.o).empty() ? "" : ": " + store_error(r_.o)));
     if (std::optional<TaskState> wait = check_bootstrap_is_new()) return *wait;

@@ -54,10 +54,8 @@ void record_listing(Round& r, const Job& job) {
     if (is_ahead_of_primary(r.o.replication, check.found)) check.ahead = check.found;
     if (own != job.histories.end() && is_ahead_of_primary(r.o.replication, *own)) check.ahead = *own;
   }
-  if (continues_earlier_data(r.cluster)) {
-    add_restore_ids(next, job.restore_ids);
-    check.missing = job.missing;
-  }
+  add_restore_ids(next, job.restore_ids);
+  if (continues_earlier_data(r.cluster)) check.missing = job.missing;
   record_check(r, std::move(next), "looked for backups of earlier clusters with this name");
 }
 

@@ -277,6 +277,21 @@ TEST_F(Backups, RetentionKeepsABackupThatIsAheadOfTheVolumes) {
   EXPECT_TRUE(w.jobs.stored.size() > 1 && w.jobs.stored.contains(url));
 }
 
+TEST_F(Backups, AClusterThatStartedEmptyDoesNotRepeatARestore) {
+  back_up(w);
+  const std::string once = Json{{"id", "once"},
+                                {"allowOtherCluster", true},
+                                {"source", {{"backup", kube::name_of(*w.server.all(kBackups).at(0))}}}}
+                               .dump();
+  ASSERT_EQ(restore(once), "Restored");
+  const Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  create(w, kClusters, "demo", spec.dump());
+  EXPECT_EQ(restore(once), "OtherCluster");
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "True/StartedEmpty");
+}
+
 TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {
   back_up(w);
   Json spec = get(kClusters, "demo")["spec"];
