@@ -1,6 +1,8 @@
 // Decisions and conditions that depend on nodes, space, container failures and earlier data.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
 #include "operator/plan/round.h"
