@@ -202,9 +202,9 @@ def test_concurrent_streams(work):
 
 
 def test_concurrent_streams_default(member):
-    """etcd has no limit; ours is far above what clients open."""
+    """etcd has no limit; ours grows with the memory."""
     with Connection(member.port) as c:
-        assert c.settings.get(3) == 16 * 1024, c.settings
+        assert c.settings.get(3) >= 16 * 1024, c.settings
 
 
 def test_watches_of_a_stream(servers):
@@ -223,19 +223,19 @@ def test_watches_of_a_stream(servers):
 
 
 def test_header_bytes(servers):
-    """Ours is 16 KiB and said so in SETTINGS; etcd's is 16 MiB."""
+    """Ours is 64 KiB and said so in SETTINGS; etcd's is 16 MiB."""
     def header_bytes(fields):
         return sum(len(k) + len(v) + 32 for k, v in fields)
     base = header_bytes([(":method", "POST"), (":scheme", "http"), (":path", KV + "Range"), (":authority", "localhost"),
                          ("content-type", "application/grpc"), ("te", "trailers")])
-    fill = 16 * 1024 - base - 32 - len("x-fill")
+    fill = 64 * 1024 - base - 32 - len("x-fill")
     assert both(servers, KV + "Range", field(1, b"k"), [("x-fill", "f" * fill)]) == (OK, "")
     s = servers[1]
     with Connection(s.port) as c:
-        assert c.settings.get(6) == 16 * 1024, c.settings
+        assert c.settings.get(6) == 64 * 1024, c.settings
         refused = c.unary(KV + "Range", field(1, b"k"), [("x-fill", "f" * (fill + 1))])
-        assert refused[:2] == (EXHAUSTED, "request headers are larger than the limit of 16384 bytes"), refused
-        many = [("x-fill", "")] * 600
+        assert refused[:2] == (EXHAUSTED, "request headers are larger than the limit of 65536 bytes"), refused
+        many = [("x-fill", "")] * 2000
         assert c.unary(KV + "Range", field(1, b"k"), many)[0] == EXHAUSTED  # many small ones count too
         assert c.unary(KV + "Range", field(1, b"k"))[0] == OK  # the connection goes on
     still_serves(s)
@@ -246,7 +246,7 @@ def test_path_bytes(servers):
         answer = both(servers, path, b"")
         assert answer[0] == UNIMPLEMENTED, answer
     with Connection(servers[1].port) as c:
-        assert c.unary("/" + "p" * 17000, b"")[0] == EXHAUSTED
+        assert c.unary("/" + "p" * 65_400, b"")[0] == EXHAUSTED
     still_serves(*servers)
 
 
@@ -293,17 +293,15 @@ def test_http_body_bytes(member):
 
 
 def test_unfinished_requests_of_a_connection(member):
-    """16 MiB of halves of messages; whoever asks for more is refused, and the others are not."""
+    """Above 16 MiB of unfinished requests, flow control delays the large ones, and none is refused."""
     with Connection(member.port) as c:
         half = b"\0" + struct.pack(">I", MESSAGE_BYTES) + b"h" * (256 * 1024 - 5)
         calls = []
         for _ in range(80):
             calls.append(c.open(KV + "Put"))
             c.send_data(calls[-1], half)
-        c.wait(lambda: any(call.over for call in calls))
-        refused = [call for call in calls if call.over]
-        assert refused and len(calls) - len(refused) >= 60, len(refused)
-        assert refused[0].status()[0] == EXHAUSTED, refused[0].status()
+        assert c.unary(KV + "Range", field(1, b"k"))[0] == OK
+        assert not any(call.over for call in calls) and member.metrics()["fairlead_requests_delayed_total"] > 0
         still_serves(member)
 
 
@@ -325,7 +323,7 @@ def test_pings(work):
 
 
 def test_snapshots_at_a_time(member):
-    """Eight streams of a snapshot that nobody reads; the ninth is refused. etcd has no limit."""
+    """Eight streams of a snapshot that nobody reads; the ninth waits. etcd has no limit."""
     for n in range(4):
         wait_for("a put", lambda: ask(member, KV + "Put", put(f"big{n}", 700_000)) == (OK, ""))
     with Connection(member.port) as c:
@@ -337,6 +335,6 @@ def test_snapshots_at_a_time(member):
         assert not any(call.over for call in calls)
         ninth = c.open("/etcdserverpb.Maintenance/Snapshot")
         c.send_message(ninth, b"", end=True)
-        assert c.wait(lambda: ninth.over)
-        assert ninth.status()[0] == EXHAUSTED, ninth.status()
+        wait_for("the ninth to wait", lambda: member.metrics()["fairlead_snapshots_waiting"] == 1)
+    wait_for("the queue to empty", lambda: member.metrics()["fairlead_snapshots_waiting"] == 0)
     still_serves(member)
