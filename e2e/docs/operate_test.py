@@ -88,7 +88,7 @@ def test_troubleshooting(shell, pki):
 
 def test_debugging(shell, work, pki):
     page = Page("docs/debugging.md")
-    start_member(shell, pki, "ETCD_ENABLE_PPROF=true")
+    start_member(shell, pki, "ETCD_ENABLE_PPROF=true ETCD_FAIRLEAD_CERTIFICATE_SIGN_IN=true")
     shell.run("fairleadctl put greeting hello")
 
     requests = page["requests"].replace(PKI, pki).replace("curl", "curl --silent")
