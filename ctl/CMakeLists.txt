@@ -3,4 +3,5 @@ fairlead_binary(fairleadctl COLD_SOURCES main.cc DEPS fairlead_ctl_verbs fairlea
 fairlead_test(ctl_test
   SOURCES cli/command_test.cc cli/go_format_test.cc cli/input_test.cc cli/progress_test.cc cli/suggest_test.cc
     client/address_test.cc client/changes_test.cc client/client_test.cc client/outage_test.cc doctor/top_test.cc
+    doctor/etcd_settings_test.cc
   DEPS fairlead_ctl_verbs fairlead_ctl_doctor)

@@ -105,6 +105,8 @@ void add_both(Command& root) {
   add_doctor_verb(root);
   root.child("user")->alias("u").alias("us");  // usage would make them ambiguous
   add_usage_verb(root);
+  add_history_verb(root);
+  add_check_migration_verb(*root.child("check"));
   v2::add_import_verb(root);
   root.child("role")->alias("r").alias("ro").alias("rol");  // beginnings that rollback would make ambiguous
   add_rollback_verb(root);
@@ -130,7 +132,7 @@ void add_both(Command& root) {
   add_timeout(restore);
   add_backup_verbs(*root.child("snapshot"));
   add_archive_verb(*root.child("snapshot"));
-  root.group("Key Commands", {"get", "put", "del", "txn", "watch", "compaction"})
+  root.group("Key Commands", {"get", "put", "del", "txn", "watch", "history", "compaction"})
       .group("Lease and Lock Commands", {"lease", "lock", "elect"})
       .group("Cluster Commands", {"member", "move-leader", "alarm", "defrag", "downgrade"})
       .group("Diagnosis Commands", {"status", "doctor", "top", "usage", "endpoint", "check", "hashkv"})

@@ -119,11 +119,21 @@ std::string ask_password(const std::string& prompt) {
   return line;
 }
 
+// Returns an explanation if the server has named the limit that it applied.
+static std::string limit_text(const grpc::Status& status) {
+  const std::string details = status.error_details();
+  const ProtoMessage any(ProtoMessage(details).bytes(3)), info(any.bytes(2));
+  if (info.bytes(1) == "RATE_LIMIT_EXCEEDED") return " (the user has exceeded its rate limit)";
+  if (info.bytes(1) != "PREFIX_QUOTA_EXCEEDED") return "";
+  return " (the prefix " + go_quote(ProtoMessage(info.bytes(3)).bytes(2)) +
+         " has reached its quota; see fairleadctl usage)";
+}
+
 std::string error_text(const grpc::Status& status) {
   std::string text = status.error_message();
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED && !text.starts_with("etcdserver:"))
     return "context deadline exceeded";
-  if (text.starts_with("etcdserver:")) return text;
+  if (text.starts_with("etcdserver:")) return text + limit_text(status);
   for (auto [ours, gos] : {std::pair{"Sent message larger", "trying to send message larger"},
                            {"Received message larger", "grpc: received message larger"}})
     if (text.starts_with(ours)) text.replace(0, strlen(ours), gos);

@@ -10,8 +10,6 @@
 namespace fairlead::ctl {
 namespace {
 
-constexpr std::chrono::seconds kProbeTimeout{1};                 // for all endpoints together
-constexpr std::chrono::milliseconds kProtocolProbeTimeout{500};  // for the protocol probe after a closed connection
 const char* const kNoClientApi =
     "the server does not serve etcd's client API: is this a peer URL? The default client port is 2379";
 constexpr std::string_view kRefused = "connection refused";
@@ -56,13 +54,14 @@ std::string diagnose_closed_connection(const ClientOptions& options, const std::
              : "the server closed the connection: it may have rejected the client certificate; check its log";
 }
 
-EndpointState probe_endpoint(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
+EndpointState probe_endpoint(const ClientOptions& options, const std::string& endpoint,
+                             std::chrono::milliseconds timeout) {
   if (std::string error = endpoint_error(endpoint); !error.empty())
     return {endpoint, EndpointState::kMisconfigured, error};
   if (const Status files = check_tls_files(options.tls); !files.is_ok())
     return {endpoint, EndpointState::kMisconfigured, std::string(files.message())};
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + (until - Steady::now()));
+  context.set_deadline(std::chrono::system_clock::now() + timeout);
   if (!options.token.empty()) context.AddMetadata("token", options.token);
   pb::StatusResponse reply;
   // Uses a new connection, because the client's may be in reconnect backoff.
@@ -70,7 +69,7 @@ EndpointState probe_endpoint(const ClientOptions& options, const std::string& en
   grpc::Status status = pb::Maintenance::NewStub(channel)->Status(&context, pb::StatusRequest(), &reply);
   if (status.ok()) return {endpoint, reply.leader() != 0 ? EndpointState::kHasLeader : EndpointState::kNoLeader, ""};
   if (status.error_message().starts_with("etcdserver:")) return {endpoint, EndpointState::kReachable, ""};
-  if (std::string problem = diagnose_misconfiguration(options, endpoint, status); !problem.empty())
+  if (std::string problem = diagnose_misconfiguration(options, endpoint, status, timeout / 2); !problem.empty())
     return {endpoint, EndpointState::kMisconfigured, problem};
   return {endpoint, EndpointState::kUnreachable, short_error(status)};
 }
@@ -123,21 +122,20 @@ std::string explain_all() {
 }  // namespace
 
 std::string diagnose_misconfiguration(const ClientOptions& options, const std::string& endpoint,
-                                      const grpc::Status& status) {
+                                      const grpc::Status& status, std::chrono::milliseconds timeout) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return kNoClientApi;
   // A failed DNS lookup is not repeated, because it may be slow.
   const bool ended = status.error_code() == grpc::StatusCode::UNAVAILABLE && !is_unknown_name(status) &&
                      !status.error_message().starts_with("etcdserver:") && short_error(status) != kRefused;
-  return ended ? diagnose_closed_connection(options, endpoint, Steady::now() + kProtocolProbeTimeout) : "";
+  return ended ? diagnose_closed_connection(options, endpoint, Steady::now() + timeout) : "";
 }
 
-std::vector<EndpointState> probe_endpoints(const ClientOptions& options) {
-  const auto until = Steady::now() + kProbeTimeout;
+std::vector<EndpointState> probe_endpoints(const ClientOptions& options, std::chrono::milliseconds timeout) {
   std::vector<EndpointState> states(options.endpoints.size());
   std::vector<std::thread> threads;
   threads.reserve(states.size());
   for (size_t i = 0; i < states.size(); ++i)
-    threads.emplace_back([&, i] { states[i] = probe_endpoint(options, options.endpoints[i], until); });
+    threads.emplace_back([&, i] { states[i] = probe_endpoint(options, options.endpoints[i], timeout); });
   for (std::thread& t : threads) t.join();
   return states;
 }

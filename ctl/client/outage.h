@@ -3,6 +3,7 @@
 // a second, and the result is printed when the program exits (exit.h). Thread-safe.
 #pragma once
 
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -11,9 +12,10 @@
 namespace fairlead::ctl {
 
 // Returns the client misconfiguration that caused `status` (a wrong scheme, a certificate problem or a peer URL), or ""
-// if there is none. Takes at most half a second.
+// if none is found within `timeout`.
 std::string diagnose_misconfiguration(const ClientOptions& options, const std::string& endpoint,
-                                      const grpc::Status& status);
+                                      const grpc::Status& status,
+                                      std::chrono::milliseconds timeout = std::chrono::milliseconds(500));
 
 struct EndpointState {
   std::string endpoint;
@@ -26,7 +28,9 @@ struct EndpointState {
   } kind = kUnreachable;
   std::string reason;  // the error and advice, for the first two kinds
 };
-std::vector<EndpointState> probe_endpoints(const ClientOptions& options);
+// The default timeout suits an error message. A caller that acts on kUnreachable must allow for slow networks.
+std::vector<EndpointState> probe_endpoints(const ClientOptions& options,
+                                           std::chrono::milliseconds timeout = std::chrono::seconds(1));
 
 // Returns one line per endpoint, followed by a conclusion and advice.
 std::string outage_text(const std::vector<EndpointState>& states);

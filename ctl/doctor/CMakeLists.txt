@@ -1,3 +1,4 @@
 fairlead_library(fairlead_ctl_doctor
-  COLD_SOURCES doctor.cc screen.cc status.cc take_survey.cc top.cc usage.cc
-  DEPS fairlead_ctl_client)
+  COLD_SOURCES doctor.cc history.cc screen.cc status.cc take_survey.cc top.cc usage.cc
+  COLD_SOURCES check_migration.cc etcd_settings.cc
+  DEPS fairlead_ctl_client fairlead_config)

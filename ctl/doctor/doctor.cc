@@ -109,13 +109,15 @@ void check_peer_port(const MemberView& member, const std::string& peer_url, TlsO
   const SeenCertificate seen = look_at(member.name(), peer_url, tls);
   if (seen.chain.empty()) return;
   if (!seen.wrong_name.empty())
-    out.push_back({"peers", Level::kFail, member.name(),
-                   "runs, but has the wrong peer certificate for " + peer_url + ": " + seen.wrong_name,
-                   "the other members reject it if they connect by that name: issue a certificate for the host of its peer URL"});
+    out.push_back(
+        {"peers", Level::kFail, member.name(),
+         "runs, but has the wrong peer certificate for " + peer_url + ": " + seen.wrong_name,
+         "the other members reject it if they connect by that name: issue a certificate for the host of its peer URL"});
   else if (!member.answers)
     out.push_back({"peers", Level::kFail, member.name(), "answers at " + peer_url + ", but serves no clients",
                    "it has probably not joined a quorum; the members' logs say if they reject its certificate (" +
-                       seen.chain.front().subject + "), for example because of --peer-cert-allowed-cn or --peer-cert-allowed-hostname"});
+                       seen.chain.front().subject +
+                       "), for example because of --peer-cert-allowed-cn or --peer-cert-allowed-hostname"});
 }
 
 Findings check_peer_ports(const Survey& survey, const TlsOptions& tls) {
@@ -153,14 +155,7 @@ void doctor(Context& c) {
   for (Finding& f : judge_certificates(seen, limits, time(nullptr))) findings.push_back(std::move(f));
   for (Finding& f : more) findings.push_back(std::move(f));
   const size_t fails = count_findings(findings, Level::kFail), warns = count_findings(findings, Level::kWarn);
-  if (format == Format::kJson) {
-    nlohmann::ordered_json out = {
-        {"fails", fails}, {"warnings", warns}, {"findings", findings_json(findings, Level::kOk)}};
-    printf("%s\n", out.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace).c_str());
-  } else {
-    puts(findings_summary(findings).c_str());
-    print_findings(findings, Level::kOk);
-  }
+  print_report(findings, format);
   if (fails > 0 || (warns > 0 && c.on("strict"))) leave(kExitError);
 }
 

@@ -98,4 +98,15 @@ nlohmann::ordered_json findings_json(const Findings& findings, Level least) {
   return out;
 }
 
+void print_report(const Findings& findings, Format format) {
+  if (format != Format::kJson) {
+    puts(findings_summary(findings).c_str());
+    return print_findings(findings, Level::kOk);
+  }
+  const nlohmann::ordered_json out = {{"fails", count_findings(findings, Level::kFail)},
+                                      {"warnings", count_findings(findings, Level::kWarn)},
+                                      {"findings", findings_json(findings, Level::kOk)}};
+  printf("%s\n", out.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace).c_str());
+}
+
 }  // namespace fairlead::ctl

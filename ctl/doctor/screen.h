@@ -24,6 +24,7 @@ std::string columns(const std::vector<std::string>& header, const std::vector<st
 
 // Those of at least this level, the worst first, each with its advice.
 void print_findings(const Findings& findings, Level least);
+void print_report(const Findings& findings, Format format);  // prints a summary and all findings
 nlohmann::ordered_json findings_json(const Findings& findings, Level least);
 
 }  // namespace fairlead::ctl

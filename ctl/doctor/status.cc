@@ -51,7 +51,7 @@ std::vector<std::string> row_of(const Survey& s, const MemberView& v) {
           std::to_string(r.raftappliedindex()),
           std::to_string(ahead > r.raftappliedindex() ? ahead - r.raftappliedindex() : 0),
           milliseconds(v.round_trip_seconds),
-          v.read_error.empty() && std::ranges::none_of(r.errors(), [](const std::string& error) { return error.starts_with("writes are stalled"); }) ? "ok" : "failing"};
+          v.read_error.empty() && std::ranges::none_of(r.errors(), is_stall_error) ? "ok" : "failing"};
 }
 
 std::string first_line(const Findings& findings) {

@@ -123,6 +123,8 @@ class Surveyor {
     v.round_trip_seconds = seconds_since(begin);
     v.error = status.ok() ? "" : diagnose_misconfiguration(options_, endpoint, status);
     if (!status.ok() && v.error.empty()) v.error = short_error(status);
+    if (client_.has_login() && client_.token().empty() && is_transient(status) && connects(endpoint))
+      v.error += "; it accepts connections, but a login needs a quorum, which the cluster may have lost";
   }
 
   // Through the quorum, from any member that can; else as one of them knows it.

@@ -52,7 +52,26 @@ void print_usage_json(const UsageResponse& response) {
     out["groups"].push_back({{"key", base64(group.key())}, {"prefix", group.folder()}});
     out["groups"].back().update(figures(group));
   }
+  for (const UsageResponse::Quota& quota : response.quotas())
+    out["quotas"].push_back({{"prefix", base64(quota.prefix())},
+                             {"bytes", quota.bytes()},
+                             {"bytes_limit", quota.bytes_limit()},
+                             {"keys", quota.keys()},
+                             {"keys_limit", quota.keys_limit()},
+                             {"mode", quota.report_only() ? "report" : "enforce"}});
   puts(out.dump().c_str());
+}
+
+void print_quota_table(const UsageResponse& response, bool as_hex) {
+  if (response.quotas().empty()) return;
+  std::vector<std::vector<std::string>> rows;
+  for (const UsageResponse::Quota& quota : response.quotas())
+    rows.push_back({format_bytes(static_cast<uint64_t>(quota.bytes())),
+                    quota.bytes_limit() == 0 ? "-" : format_bytes(static_cast<uint64_t>(quota.bytes_limit())),
+                    std::to_string(quota.keys()), quota.keys_limit() == 0 ? "-" : std::to_string(quota.keys_limit()),
+                    quota.report_only() ? "report" : "enforce",
+                    as_hex ? encode_hex(quota.prefix()) : go_quote(quota.prefix())});
+  printf("\n%s", columns({"USED", "QUOTA", "KEYS", "KEY QUOTA", "MODE", "PREFIX"}, rows).c_str());
 }
 
 void print_usage_table(const UsageResponse& response, bool as_hex) {
@@ -69,6 +88,7 @@ void print_usage_table(const UsageResponse& response, bool as_hex) {
   }
   add(response.total(), listed < response.total().revisions() ? "total, including rows beyond --limit" : "total");
   fputs(columns({"SIZE", "KEYS", "REVISIONS", "WRITES/S", "HISTORY", "PREFIX OR KEY"}, rows).c_str(), stdout);
+  print_quota_table(response, as_hex);
   constexpr uint64_t kHistoryNotedMin = 1 << 20;
   if (response.total().history_bytes() < std::max(kHistoryNotedMin, response.total().bytes() / 4)) return;
   fflush(stdout);
@@ -96,9 +116,8 @@ void add_usage_verb(Command& root) {
   root.add("usage [prefix]", "Shows the size, key count and write rate by prefix", show_usage)
       .describe(
           "Groups the keys below the prefix by their next separator, and lists the largest groups. SIZE covers the "
-          "keys "
-          "and their current values, and HISTORY their older revisions. The quota and the order count both. Only keys "
-          "that you may read are counted.")
+          "keys and their current values, and HISTORY their older revisions. The quota and the order count both. Only "
+          "keys that you may read are counted. A second table shows the member's quotas by prefix, if it has any.")
       .flag(Kind::kString, "separator", "/", "the character that ends a group's prefix")
       .flag(Kind::kInt, "limit", "20", "maximum number of rows")
       .flag(Kind::kString, "sort-by", "size", "size, keys or writes");

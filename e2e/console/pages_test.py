@@ -332,3 +332,23 @@ def test_a_restricted_user_and_an_expired_session(page, member):
     page.sign_in("root", password)
     page.click("Access")
     page.wait_for_text("all keys", "/shared/ (prefix)")
+
+
+def test_recent_changes_name_their_authors_and_can_be_undone(page, work):
+    (work / "limits.yaml").write_text("quotas: [{prefix: '*/', keys: 100}]")
+    member = Member(work, flags=[f"--fairlead-audit-log={work / 'audit.log'}", f"--fairlead-limits-file={work / 'limits.yaml'}"]).start()
+    member.call("kv/txn", {"success": [{"request_put": {"key": b64(f"app/{i:02}")}} for i in range(60)]})
+    member.put(f"app/{MARKUP}", "kept")
+    member.call("kv/deleterange", {"key": b64(f"app/{MARKUP}")})
+    page.open(member.url, "keys?prefix=app/")
+    page.click("Changes")
+    page.wait_for_text("delete", MARKUP, "by an anonymous client from 127.0.0.1", "47", within=".details")
+    page.click("Next page")
+    page.wait_for_text("48", "59", "First page", within=".details")
+    page.click("First page")
+    page.wait_for_text(MARKUP, within=".details")
+    for label in "Review or undo", "Undo this change", "Confirm undo":
+        page.click(label)
+    wait_for("the key", lambda: member.get(f"app/{MARKUP}") == "kept")
+    page.open(member.url, "usage")
+    page.wait_for_text("Quotas", "61 of 100")

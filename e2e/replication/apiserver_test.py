@@ -2,40 +2,17 @@
 
 import json
 import re
-import secrets
 
-from harness import Cluster, Process, free_port, programs, request, wait_for
+from apiserver import CONFIG_MAPS, ApiServer
+from harness import Cluster, Process, programs, wait_for
 from sites import Link, Pair, hashes, wait_for_more, writing
-
-CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 
 
 def test_kube_apiserver_moves_without_a_restart_or_a_new_list(work, pki):
     etcd, fairlead = Cluster(work, name="etcd", program=programs.etcd()).start(), Cluster(work).start()
     balancer = Link([member.port for member in etcd])
-    tls, token, port = pki.issue("apiserver"), secrets.token_hex(16), free_port()
-    (work / "tokens").write_text(f"{token},admin,1,system:masters\n")
-    apiserver = Process(
-        work / "apiserver.log",
-        programs.go_program("kubernetes", "kube-apiserver"),
-        f"--etcd-servers=http://{balancer.address}",
-        "--etcd-compaction-interval=0",  # After a compaction, any reconnection makes the watches of unchanged resources list again.
-        "--bind-address=127.0.0.1",
-        "--advertise-address=127.0.0.1",
-        f"--secure-port={port}",
-        "--endpoint-reconciler-type=none",
-        f"--tls-cert-file={tls.cert}",
-        f"--tls-private-key-file={tls.key}",
-        f"--token-auth-file={work / 'tokens'}",
-        f"--service-account-key-file={tls.cert}",
-        f"--service-account-signing-key-file={tls.key}",
-        "--service-account-issuer=test",
-        "--service-cluster-ip-range=10.0.0.0/24",
-    ).spawn()
-    url, context = f"https://127.0.0.1:{port}", tls.context()
-
-    def call(method, path, body=None):
-        return request(method, url + path, body, headers={"Authorization": f"Bearer {token}"}, context=context).check()
+    apiserver = ApiServer(work, pki, "moved", f"--etcd-servers=http://{balancer.address}")
+    call = apiserver.call
 
     def create(number):
         return call("POST", CONFIG_MAPS, {"metadata": {"name": f"c{number}"}}).json()["metadata"]["resourceVersion"]
@@ -43,17 +20,17 @@ def test_kube_apiserver_moves_without_a_restart_or_a_new_list(work, pki):
     def cache_initializations():
         return re.findall(r"^apiserver_watch_cache_initializations_total.*", call("GET", "/metrics").text, re.M)
 
-    apiserver.wait_until("kube-apiserver", lambda: call("GET", "/readyz"))
+    apiserver.ready()
     start = call("GET", CONFIG_MAPS).json()["metadata"]["resourceVersion"]
     watch = Process(
         work / "watch.log",
         "curl",
         "-sSN",
         "--cacert",
-        tls.ca,
+        apiserver.tls.ca,
         "-H",
-        f"Authorization: Bearer {token}",
-        f"{url}{CONFIG_MAPS}?watch=true&resourceVersion={start}",
+        f"Authorization: Bearer {apiserver.token}",
+        f"{apiserver.url}{CONFIG_MAPS}?watch=true&resourceVersion={start}",
     ).spawn()
     pair = Pair(etcd, fairlead)
     with writing(create) as acknowledged:

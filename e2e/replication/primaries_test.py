@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 from harness import Cluster, Process, fairleadctl, free_port, programs, wait_for
-from sites import Pair, enable_auth, read, role
+from sites import Link, Pair, enable_auth, read, role
 
 
 def start_pair(work, size=1, *flags, **options):
@@ -83,6 +83,11 @@ def test_a_source_whose_certificate_is_not_trusted_is_not_lost(work, pki):
     pair.replicate().stop()
     promote = "promote", "--force", f"--from={pair.source.endpoints}"
     assert "cannot tell whether the source is lost" in pair.target.ctl(*promote, code=1).stderr
+    distant = Link([pair.source[0].port], delay=0.3)
+    assert (
+        "cannot verify the server's certificate"
+        in pair.target.ctl("promote", "--force", f"--from=https://{distant.address}", code=1).stderr
+    )
     pair.source.kill()
     assert "is now the primary" in pair.target.ctl(*promote).stdout
 

@@ -28,6 +28,18 @@ def compact(cluster):
     cluster.ctl("compaction", cluster[0].put("compacted", "here")["header"]["revision"])
 
 
+def test_a_quota_applies_to_clients_after_a_promotion_but_not_to_the_source(work):
+    (work / "limits.yaml").write_text("quotas: [{prefix: /t/, keys: 2}]")
+    pair = Pair(start(work, "a"), start(work, "b", flags=[f"--fairlead-limits-file={work / 'limits.yaml'}"]))
+    pair.source[0].put("/t/seeded", "v")
+    pair.replicate()
+    for i in range(4):
+        pair.source[0].put(f"/t/{i}", "v")
+    pair.run("switchover", "--yes")
+    assert pair.target[0].metrics()['fairlead_quota_used_keys{quota="/t/",mode="enforce"}'] == 5
+    assert "has reached its quota" in pair.target.ctl("put", "/t/new", "v", code=1).stderr
+
+
 def test_a_standby_gets_history_leases_users_and_v2_keys(pair):
     source, target = pair.source, pair.target
 

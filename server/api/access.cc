@@ -27,6 +27,8 @@ const std::unordered_map<std::string_view, Access>& table() {
       {"/fairleadpb.Top/Look", kAdmin},
       {"/fairleadpb.Browse/List", kKeys},
       {"/fairleadpb.Browse/History", kKeys},
+      {"/fairleadpb.Browse/Changes", kKeys},
+      {"/fairleadpb.Browse/Authors", kAnyUser},
       {"/fairleadpb.Browse/Usage", kKeys},
       {"/fairleadpb.Browse/Leases", kKeys},
       {"/fairleadpb.Diagnostics/Session", kDiagnosis},
@@ -156,6 +158,19 @@ Result<state::Caller> AccessControl::caller(const net::CallRef& call) {
   if (!node_.state().auth().enabled()) return state::Caller();
   if (authorized_call_ == call.get()) return *authorized_caller_;
   return identities_.resolve(*call);
+}
+
+std::string AccessControl::caller_name(const net::ServerCall& call) {
+  if (!node_.state().auth().enabled()) return std::string(call.peer_common_name());
+  Result<state::Caller> who = identities_.resolve(call);
+  return who.is_ok() ? std::move(who->user) : "";
+}
+
+std::string AccessControl::caller_name(const net::HttpRequest& request) {
+  if (!node_.state().auth().enabled()) return request.peer_common_name;
+  Result<state::Caller> who =
+      identities_.resolve(Identities::without_bearer(request.header("authorization")), certificate_user(request));
+  return who.is_ok() ? std::move(who->user) : "";
 }
 
 Status AccessControl::require_admin(const net::CallRef& call) {

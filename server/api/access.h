@@ -36,11 +36,11 @@ const Access* access_of(std::string_view path);
 
 // An HTTP path is served only if it has a class.
 enum class HttpAccess : uint8_t {
-  kPublic,   // It shows no keys and changes nothing.
-  kAdmin,    // What shows keys or changes something asks with_http_admin().
-  kGateway,  // It calls a gRPC method. As in etcd, a certificate with a name is refused.
-  kConsole,  // It calls a gRPC method, as the user of a token or of certificate_user().
-  kV2,       // The v2 API has its own users, and accepts certificates as etcd does.
+  kPublic,     // It shows no keys and changes nothing.
+  kAdmin,      // What shows keys or changes something asks with_http_admin().
+  kGateway,    // It calls a gRPC method. As in etcd, a certificate with a name is refused.
+  kConsole,    // It calls a gRPC method, as the user of a token or of certificate_user().
+  kV2,         // The v2 API has its own users, and accepts certificates as etcd does.
   kDiscovery,  // The path contains the token. Creating a token asks with_http_admin().
 };
 enum HttpPort : uint8_t { kClientPort = 1, kMetricsPort = 2, kPeerPort = 4 };
@@ -49,7 +49,11 @@ std::optional<HttpAccess> http_access_of(std::string_view path, HttpPort port);
 class AccessControl {
  public:
   AccessControl(const io::World& world, node::Node& node, bool certificate_sign_in = false)
-      : loop_(*world.loop), node_(node), certificate_sign_in_(certificate_sign_in), identities_(world, node), local_logins_(*world.loop, node) {}
+      : loop_(*world.loop),
+        node_(node),
+        certificate_sign_in_(certificate_sign_in),
+        identities_(world, node),
+        local_logins_(*world.loop, node) {}
 
   // Before anything is served: reads the keys of --auth-token, and blocks.
   Status open(std::string_view auth_token);
@@ -61,6 +65,9 @@ class AccessControl {
   Result<state::Caller> caller(const net::CallRef& call);
   // For the log; take it while the call is not done.
   Requester requester(const net::CallRef& call);
+  // Returns the authenticated user, or while authentication is disabled the name in the client certificate, or "".
+  std::string caller_name(const net::ServerCall& call);
+  std::string caller_name(const net::HttpRequest& request);
   Status require_admin(const net::CallRef& call);  // etcd's error unless the caller has the role root
   // The same for streams, and for whoever must not be wrong: a token that this member does not know yet is waited for.
   // Runs `use` inside the call where nothing has to be waited for; not at all once the call is done.

@@ -13,15 +13,9 @@ constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a str
 
 constexpr std::string_view kSnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
-bool uses_keys(std::string_view path) {
-  for (std::string_view service :
-       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/v3lockpb.Lock/",
-        "/v3electionpb.Election/", "/fairleadpb.KV/", "/fairleadpb.Browse/"})
-    if (path.starts_with(service)) return true;
-  return false;
+bool is_wait(std::string_view path) {
+  return path == "/v3lockpb.Lock/Lock" || path == "/v3electionpb.Election/Campaign";
 }
-
-bool is_wait(std::string_view path) { return path == "/v3lockpb.Lock/Lock" || path == "/v3electionpb.Election/Campaign"; }
 bool is_download(std::string_view path) { return path == kSnapshotMethod || path == "/etcdserverpb.KV/RangeStream"; }
 
 // Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
@@ -31,6 +25,14 @@ bool served_when_fenced(std::string_view path) {
 }
 
 }  // namespace
+
+bool uses_keys(std::string_view path) {
+  for (std::string_view service :
+       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/v3lockpb.Lock/",
+        "/v3electionpb.Election/", "/fairleadpb.KV/", "/fairleadpb.Browse/"})
+    if (path.starts_with(service)) return true;
+  return false;
+}
 
 bool is_fenced(const node::Node& node) {
   return state::is_fenced(node.state().alarms(), node.members(), node.state().feature_level(), node.member_id());
@@ -47,6 +49,8 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   count_client_version(request != nullptr, version);
   bool needs_leader = call.metadata("hasleader") == "true";
   if (needs_leader && !node_.has_leader()) return node::err_no_leader();
+  // A proxy checks the cluster's health with a read, which would succeed although no write can commit.
+  if (!call.metadata("fairlead-health-check").empty()) RETURN_IF_ERROR(node_.progress().check_writes());
   if (request && !is_wait(call.path())) return {};
   if (refuses_endless_calls_ && !is_download(call.path())) return node::err_stopped();
   if (streams_.size() >= streams_prune_at_) {
@@ -104,7 +108,8 @@ void Admission::on_role_changed() {
   end_streams(replication.readable() ? unavailable("fairlead: the cluster's role or timeline has changed; reconnect")
                                      : replication.rejection(),
               [this](const OpenStream& s) {
-                return !s.call->done() && !s.is_wait && (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
+                return !s.call->done() && !s.is_wait &&
+                       (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
               });
 }
 

@@ -27,6 +27,9 @@ struct ClientVersion {
 // Returns whether a CORRUPT alarm is active for this member (state/alarm.h).
 bool is_fenced(const node::Node& node);
 
+// Returns whether the method belongs to a service that reads or writes keys or leases.
+bool uses_keys(std::string_view path);
+
 class Admission {
  public:
   Admission(const io::World& world, const node::Node& node);

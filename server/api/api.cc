@@ -11,12 +11,13 @@ std::unique_ptr<telemetry::Tracer> make_tracer(const io::World& world, const std
   return std::make_unique<telemetry::Tracer>(world, tracing->collector, tracing->sampling_rate);
 }
 
-HttpOptions http_options(const ApiOptions& options, const node::Node& node) {
+HttpOptions http_options(const ApiOptions& options, const node::Node& node, HttpAudit audit) {
   HttpOptions http{.gateway_enabled = options.gateway_enabled,
                    .gateway = options.gateway,
                    .cors = options.cors,
                    .host_whitelist = options.host_whitelist,
-                   .serve_v2 = options.serve_v2};
+                   .serve_v2 = options.serve_v2,
+                   .audit = std::move(audit)};
   http.gateway.message_bytes_max = node.config().request_bytes_max + kGrpcOverheadBytes;
   http.gateway.input_bytes_max = 2 * http.gateway.message_bytes_max;
   return http;
@@ -30,8 +31,11 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
       access_(world, node, options.auth.certificate_sign_in),
       tracer_(make_tracer(world, options.tracing)),
       requests_(world, node, options.warning_unary_request, tracer_.get()),
+      audit_(options.audit_log ? std::make_unique<CallAudit>(world, node, access_, *options.audit_log, requests_)
+                               : nullptr),
+      rate_limiter_(world),
       kv_(world, node, access_),
-      watch_(world, node, access_),
+      watch_(world, node, access_, audit_.get()),
       lease_(world, node, access_),
       cluster_(world, node, access_),
       probe_(world, node, access_),
@@ -48,14 +52,35 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
                {admission_, health_endpoints_, maintenance_, snapshot_.stats(), requests_, tracer_.get(),
                 auth_.passwords()}),
       debug_endpoints_(world, node, access_, requests_, options.debug),
-      http_(world, node, health_endpoints_, metrics_, debug_endpoints_, http_options(options, node)),
+      http_(world, node, health_endpoints_, metrics_, debug_endpoints_,
+            http_options(options, node, http_audit(options))),
       peer_endpoints_(node, access_) {}
 
 Api::~Api() = default;
 
+// The gateway and the console are audited as the gRPC calls that they make.
+HttpAudit Api::http_audit(const ApiOptions& options) {
+  if (!audit_) return nullptr;
+  return
+      [this, v2_user = options.v2_user](const net::HttpRequest& request, HttpAccess access, net::HttpReplyPtr& reply) {
+        if (access != HttpAccess::kV2 && access != HttpAccess::kDiscovery && access != HttpAccess::kAdmin) return true;
+        std::string user = access == HttpAccess::kV2 && v2_user ? v2_user(request) : access_.caller_name(request);
+        return audit_->admit(request, access, std::move(user), reply);
+      };
+}
+
+// A rate limit must not make leases expire, keep locks from being released, or end all watches of a client.
+Status Api::admit(net::ServerCall& call, const net::Router::Route& route, const Bytes* request) {
+  RETURN_IF_ERROR(admission_.admit(call, request));
+  if (rate_limiter_.has_limits() && uses_keys(route.path) && route.method != "LeaseKeepAlive" &&
+      route.method != "LeaseRevoke" && route.method != "Unlock" && route.method != "Resign" && route.method != "Watch")
+    RETURN_IF_ERROR(rate_limiter_.admit(access_.caller_name(call)));
+  return audit_ ? audit_->admit(route, request) : Status();
+}
+
 void Api::add_client_routes(net::Router& router) {
-  router.set_guard([this](net::ServerCall& call, const net::Router::Route&, const Bytes* request) {
-    return admission_.admit(call, request);
+  router.set_guard([this](net::ServerCall& call, const net::Router::Route& route, const Bytes* request) {
+    return admit(call, route, request);
   });
   kv_.add_routes(router);
   watch_.add_routes(router);
@@ -72,7 +97,7 @@ void Api::add_client_routes(net::Router& router) {
   add_reflection_routes(router);
   auth_.add_routes(router);
   access_.guard(router);  // must follow the registration of all methods
-  router.set_observer(&requests_);
+  router.set_observer(audit_ ? static_cast<net::CallObserver*>(audit_.get()) : &requests_);
   add_client_endpoints(router, router);
 }
 

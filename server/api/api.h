@@ -15,6 +15,7 @@
 #include "server/api/access.h"
 #include "server/api/admit.h"
 #include "server/api/auth.h"
+#include "server/api/call_audit.h"
 #include "server/api/debug_endpoints.h"
 #include "server/api/election.h"
 #include "server/api/health_endpoints.h"
@@ -31,6 +32,7 @@
 #include "server/api/snapshot.h"
 #include "server/api/top.h"
 #include "server/api/watch.h"
+#include "server/limits/rate_limiter.h"
 #include "server/telemetry/request_log.h"
 #include "server/telemetry/tracer.h"
 
@@ -61,6 +63,8 @@ struct ApiOptions {
   std::set<std::string> cors = {"*"};            // origins; "*" or none: all
   std::set<std::string> host_whitelist = {"*"};  // hosts of plain HTTP requests; "*" or none: all
   EndpointHandler serve_v2;                      // may be empty
+  audit::Log* audit_log = nullptr;               // It must outlive the Api.
+  std::function<std::string(const net::HttpRequest&)> v2_user;  // The audit log needs it for serve_v2.
 };
 
 class Api {
@@ -98,6 +102,8 @@ class Api {
   Metrics& metrics() { return metrics_; }
   const MaintenanceService& maintenance() const { return maintenance_; }
   telemetry::RequestLog& requests() { return requests_; }
+  CallAudit* audit() { return audit_.get(); }  // null without an audit log
+  limits::RateLimiter& rate_limiter() { return rate_limiter_; }
 
   void end_endless_calls() { admission_.end_endless_calls(); }
   void on_role_changed() { admission_.on_role_changed(); }
@@ -111,11 +117,16 @@ class Api {
   const std::vector<ClientVersion>& client_versions() const { return admission_.client_versions(); }
 
  private:
+  Status admit(net::ServerCall& call, const net::Router::Route& route, const Bytes* request);
+  HttpAudit http_audit(const ApiOptions& options);
+
   io::Loop& loop_;
   std::string auth_token_;
   AccessControl access_;
   std::unique_ptr<telemetry::Tracer> tracer_;  // null: no tracing
   telemetry::RequestLog requests_;
+  std::unique_ptr<CallAudit> audit_;
+  limits::RateLimiter rate_limiter_;
 
   KvService kv_;
   WatchService watch_;

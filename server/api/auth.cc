@@ -138,14 +138,17 @@ void AuthService::log_in(std::shared_ptr<LoginAttempt> attempt) {
   const state::User* user = node_.state().auth().user(attempt->name);
   if (user && user->no_password) return attempt->call->finish(mvcc::err_no_password_user());
   attempt->auth_revision = node_.state().auth().revision();
-  passwords_.check(user ? user->password : "", attempt->password, [this, attempt](Result<bool> fits) {
-    if (!fits.is_ok()) return attempt->call->finish(fits.status());
-    if (!*fits) {
-      world_.log->warn("invalid authentication was requested", {{"user", attempt->name}});
-      return attempt->call->finish(mvcc::err_auth_failed());
-    }
-    if (!attempt->call->done()) issue_token(attempt);
-  }, {std::string(attempt->call->peer_address()), 2 * (attempt->name.size() + attempt->password.size()), [call = attempt->call] { return call->done(); }});
+  passwords_.check(user ? user->password : "", attempt->password,
+                   [this, attempt](Result<bool> fits) {
+                     if (!fits.is_ok()) return attempt->call->finish(fits.status());
+                     if (!*fits) {
+                       world_.log->warn("invalid authentication was requested", {{"user", attempt->name}});
+                       return attempt->call->finish(mvcc::err_auth_failed());
+                     }
+                     if (!attempt->call->done()) issue_token(attempt);
+                   },
+                   {std::string(attempt->call->peer_address()), 2 * (attempt->name.size() + attempt->password.size()),
+                    [call = attempt->call] { return call->done(); }});
 }
 
 void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {

@@ -364,8 +364,7 @@ TEST(Passwords, HashesUnderWayAreBounded) {
     ++answered;
   };
   constexpr size_t kWaitingMax = identity::kHashesWaitingBytesMax / (identity::kWaitingHashBytes + 1);
-  for (size_t i = 0; i < identity::kHashesRunningMax + kWaitingMax; ++i)
-    passwords.check("", "x", refused);
+  for (size_t i = 0; i < identity::kHashesRunningMax + kWaitingMax; ++i) passwords.check("", "x", refused);
   EXPECT_EQ(workers.taken, identity::kHashesRunningMax);
   EXPECT_EQ(passwords.waiting(), kWaitingMax);
   EXPECT_EQ(answered, 0u);
@@ -384,8 +383,9 @@ TEST(Passwords, HostsTakeTurnsAndAbandonedChecksAreSkipped) {
   identity::Passwords passwords({.random = &random, .workers = &workers}, identity::kBcryptCostMin);
   std::string order;
   const auto check = [&](char host, bool abandoned = false) {
-    passwords.check("", "x", [&order, host](const Result<bool>&) { order += host; },
-                    {.address = host + (":" + std::to_string(random.next())), .abandoned = [abandoned] { return abandoned; }});
+    passwords.check(
+        "", "x", [&order, host](const Result<bool>&) { order += host; },
+        {.address = host + (":" + std::to_string(random.next())), .abandoned = [abandoned] { return abandoned; }});
   };
   for (const char host : std::string_view("aaaaab")) check(host);
   check('c', true);

@@ -62,19 +62,18 @@ void DebugEndpoints::serve_log_level(const net::HttpRequest& request, net::HttpR
   if (request.method != "PUT" || !client_port)
     return reply->send(net::method_not_allowed(client_port ? "GET, PUT" : "GET"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  access_.with_http_admin(
-      request, [this, shared, body = request.body](const Status& allowed) {
-        if (!allowed.is_ok()) return shared->send(net::plain_error(401, std::string(allowed.message())));
-        auto json = nlohmann::json::parse(body, nullptr, false);
-        if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
-          return shared->send(net::plain_error(400, "expected a body such as {\"Level\":\"debug\"}"));
-        std::string level = lower_case(json["Level"].get<std::string>());
-        if (level == "warning") level = "warn";
-        if (Status s = options_.set_log_level(level); !s.is_ok())
-          return shared->send(net::plain_error(400, std::string(s.message())));
-        world_.log->log(io::LogLevel::kWarn, "the log level was changed", {{"level", level}});
-        shared->send(net::plain_text(204, ""));
-      });
+  access_.with_http_admin(request, [this, shared, body = request.body](const Status& allowed) {
+    if (!allowed.is_ok()) return shared->send(net::plain_error(401, std::string(allowed.message())));
+    auto json = nlohmann::json::parse(body, nullptr, false);
+    if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
+      return shared->send(net::plain_error(400, "expected a body such as {\"Level\":\"debug\"}"));
+    std::string level = lower_case(json["Level"].get<std::string>());
+    if (level == "warning") level = "warn";
+    if (Status s = options_.set_log_level(level); !s.is_ok())
+      return shared->send(net::plain_error(400, std::string(s.message())));
+    world_.log->log(io::LogLevel::kWarn, "the log level was changed", {{"level", level}});
+    shared->send(net::plain_text(204, ""));
+  });
 }
 
 // Everybody sees the times. Keys and addresses need the debug pages, the client port, and root if there are users.

@@ -190,6 +190,7 @@ void ElectionService::proclaim(net::CallRef call, const Bytes& in) {
                   if (!status.is_ok()) return call->finish(plain(status));
                   if (!std::get<mvcc::TxnResult>(result->reply).succeeded)
                     return call->finish({Code::kUnknown, "election: not leader"});
+                  note_revision(*call, *result);
                   ProclaimResponse reply;
                   api::fill(reply.mutable_header(), header(result->revision));
                   call->reply(serialize(reply));
@@ -208,6 +209,7 @@ void ElectionService::resign(net::CallRef call, const Bytes& in) {
   node_.propose(*who, if_still_there(request.leader(), {gone}),
                 [this, call](const Status& status, const mvcc::ApplyResult* result) {
                   if (!status.is_ok()) return call->finish(plain(status));
+                  note_revision(*call, *result);
                   ResignResponse reply;
                   api::fill(reply.mutable_header(), header(result->revision));
                   call->reply(serialize(reply));

@@ -72,7 +72,9 @@ void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& me
 
 void HttpEndpoints::add_metrics_endpoints(net::Router& router) {
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
-    if (!http_access_of(request.path, kMetricsPort)) return reply->send(net::page_not_found());
+    const std::optional<HttpAccess> access = http_access_of(request.path, kMetricsPort);
+    if (!access) return reply->send(net::page_not_found());
+    if (options_.audit && !options_.audit(request, *access, reply)) return;
     serve_endpoint(std::move(request), std::move(reply), false);
   });
 }
@@ -89,7 +91,8 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
   if (const std::string site(request.header("origin"));
       net::borrows_certificate(request) && (site == "*" || !options_.cors.contains(site)))
     return reply->send(net::plain_error(
-        403, "a page of another site may not use this client certificate; to allow the site, add its origin to --cors"));
+        403,
+        "a page of another site may not use this client certificate; to allow the site, add its origin to --cors"));
   bool gateway = options_.gateway_enabled && access == HttpAccess::kGateway;
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
   if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())
@@ -105,6 +108,7 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
   if (!access) return reply->send(net::page_not_found());
+  if (options_.audit && !options_.audit(request, *access, reply)) return;
   if ((access == HttpAccess::kV2 || access == HttpAccess::kDiscovery) && options_.serve_v2 &&
       options_.serve_v2(request, reply))
     return;

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "server/api/access.h"
 #include "server/api/debug_endpoints.h"
 #include "server/api/health_endpoints.h"
 #include "server/api/metrics.h"
@@ -18,12 +19,16 @@ namespace fairlead::api {
 // If the handler serves the request, it takes ownership of the reply and returns true.
 using EndpointHandler = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
 
+// It may replace the reply. It returns false if it has rejected the request.
+using HttpAudit = std::function<bool(const net::HttpRequest& request, HttpAccess access, net::HttpReplyPtr& reply)>;
+
 struct HttpOptions {
   bool gateway_enabled = true;  // whether to serve the JSON gateway to the gRPC API
   gateway::GatewayOptions gateway;
   std::set<std::string> cors;            // allowed origins; empty or "*" allows all
   std::set<std::string> host_whitelist;  // allowed hosts of requests without TLS; empty or "*" allows all
   EndpointHandler serve_v2;              // may be empty
+  HttpAudit audit;                       // may be empty
 };
 
 class HttpEndpoints {

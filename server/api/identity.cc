@@ -126,7 +126,8 @@ void Identities::learn(const net::CallRef& call, Learned done) {
 void Identities::learn(std::string token, Learned done) {
   if (!jwt() || token.empty() || token.size() > identity::kTokenBytesMax || known_.contains(token))
     return node_.barrier().wait([done = std::move(done)](const Status& waited) {
- done(waited == node::err_too_many_requests() ? waited : Status()); });
+      done(waited == node::err_too_many_requests() ? waited : Status());
+    });
   if (auto same = verifying_.find(token); same != verifying_.end()) return same->second.push_back(std::move(done));
   const size_t bytes = token.size() + kUnverifiedTokenBytes;
   if (unverified_bytes_ + bytes > kUnverifiedBytesMax) return done(node::err_too_many_requests());
@@ -142,7 +143,8 @@ void Identities::verify_waiting() {
     auto claims = std::make_shared<std::optional<identity::JwtClaims>>();
     world_.workers->run(
         [claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
-        lifetime_.guard([this, claims, token, signer = signer_] { verified(token, signer.get(), std::move(*claims)); }));
+        lifetime_.guard(
+            [this, claims, token, signer = signer_] { verified(token, signer.get(), std::move(*claims)); }));
   }
 }
 

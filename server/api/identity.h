@@ -91,7 +91,7 @@ class Identities {
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
   std::deque<std::string> order_;                                    // of known_, oldest first
   std::unordered_map<std::string, std::vector<Learned>> verifying_;  // token -> who waits for it
-  std::deque<std::string> unstarted_;  // the tokens in verifying_ that no worker has yet
+  std::deque<std::string> unstarted_;                                // the tokens in verifying_ that no worker has yet
   size_t on_workers_ = 0, unverified_bytes_ = 0;
   Lifetime lifetime_;
 };

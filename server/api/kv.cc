@@ -1,6 +1,7 @@
 #include "server/api/kv.h"
 
 #include "base/codec.h"
+#include "base/text.h"
 #include "proto/fairlead.pb.h"
 #include "proto/serialize.h"
 #include "server/mvcc/range.h"
@@ -53,9 +54,20 @@ Status err_response_omitted(const mvcc::ApplyResult& result) {
           outcome + ", but its response does not fit into the member's memory; read the keys separately"};
 }
 
+// The message stays etcd's, because clients match on it. The prefix is a detail of the status.
+void fail_write(const KvService& service, net::ServerCall& call, const Status& status) {
+  constexpr size_t kPrefixBytesMax = 512;
+  if (status.reason() == node::kReasonPrefixQuota) {
+    const std::string prefix = service.node().quotas().exceeded_prefix().substr(0, kPrefixBytesMax);
+    call.set_error_metadata("prefix", is_utf8(prefix) ? prefix : percent_encode(prefix, "/"));
+  }
+  call.finish(status);
+}
+
 template <typename Reply>
 void reply_to_write(const KvService& service, net::ServerCall& call, const mvcc::ApplyResult& result,
                     Bytes (*encode)(const Header&, const Reply&)) {
+  note_revision(call, result);
   const Reply& reply = std::get<Reply>(result.reply);
   if (result.response_omitted) service.node().reads().count_too_large();
   if (result.response_omitted || !can_encode(service.node().reads(), value_bytes(reply)))
@@ -115,7 +127,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     service_.access().with_caller(call.ref(), [this, in, request](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
       service_.hot_keys().saw_read(request.key);
-      id_ = service_.node().reads().open_range(*who, in, request, this);
+      id_ = service_.node().reads().open_range(*who, in, request, this, service_.client_of(*call_, *who));
     });
   }
   void on_cancel(net::ServerCall&, const Status&) override { close(); }
@@ -195,6 +207,43 @@ void KvService::add_routes(net::Router& router) {
       net::never_long);
 }
 
+node::ClientId KvService::client_of(const net::ServerCall& call, const state::Caller& caller) {
+  const std::string_view user = caller.anonymous() ? call.peer_common_name() : caller.user, peer = call.peer_address();
+  if (peer == last_peer_ && user == last_user_) return last_client_;
+  last_user_ = user;
+  last_peer_ = peer;
+  const std::hash<std::string_view> hash;
+  return last_client_ = {hash(user), hash(peer.substr(0, peer.rfind(':'))), hash(peer)};
+}
+
+void KvService::count_request(const net::ServerCall& call, const state::Caller& who, size_t bytes) {
+  node::WriteWindow& window = node_.proposals().window();
+  if (window.busy()) window.count_request(client_of(call, who), bytes);
+}
+
+template <typename Reply, Bytes (*encode)(const Header&, const Reply&)>
+void KvService::write(net::CallRef call, const state::Caller& who, const Bytes& owner, mvcc::Command command) {
+  count_request(*call, who, owner.size());
+  node::WriteWindow& window = node_.proposals().window();
+  if (window.is_open()) return write_now<Reply, encode>(std::move(call), who, owner.size(), command);
+  window.wait(client_of(*call, who), owner.size(),
+              lifetime_.guard([this, call, who, owner, command = std::move(command)](const Status& status) {
+                if (!status.is_ok()) return call->finish(status);
+                if (!call->done()) write_now<Reply, encode>(call, who, owner.size(), command);
+              }));
+}
+
+template <typename Reply, Bytes (*encode)(const Header&, const Reply&)>
+void KvService::write_now(net::CallRef call, const state::Caller& who, size_t bytes, const mvcc::Command& command) {
+  const node::WriteWindow::Ticket ticket = node_.proposals().window().begin_write(bytes);
+  node_.propose(who, command,
+                [this, call = std::move(call), ticket](const Status& status, const mvcc::ApplyResult* result) {
+                  node_.proposals().window().end_write(ticket);
+                  if (!status.is_ok()) return fail_write(*this, *call, status);
+                  reply_to_write(*this, *call, *result, encode);
+                });
+}
+
 void KvService::range(net::CallRef call, const Bytes& in) {
   mvcc::RangeRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
@@ -203,6 +252,7 @@ void KvService::range(net::CallRef call, const Bytes& in) {
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_read(request.key);
+  count_request(*call, *who, 0);
   if (std::optional<Status> status = node_.reads().range_now(*who, request, point_read_)) {
     if (!status->is_ok()) return call->finish(*status);
     if (!can_encode(node_.reads(), value_bytes(point_read_))) return call->finish(node::err_too_many_requests());
@@ -220,13 +270,13 @@ void KvService::range(net::CallRef call, const Bytes& in) {
         if (!goes_in_pieces(*result)) return call->reply(encode_range_response(header(result->revision), *result));
         call->reply(std::span<const Bytes>(encode_range_pieces(header(result->revision), *result)));
       },
-      std::move(wanted));
+      std::move(wanted), client_of(*call, *who));
 }
 
 void KvService::put(net::CallRef call, const Bytes& in) {
   mvcc::PutRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
-  propose_put(std::move(call), request);
+  propose_put(std::move(call), in, request);
 }
 
 void KvService::put_with_version_limit(net::CallRef call, const Bytes& in) {
@@ -241,19 +291,18 @@ void KvService::put_with_version_limit(net::CallRef call, const Bytes& in) {
                                             std::to_string(node_.state().feature_level()) +
                                             ": upgrade all members; the level rises once all of them are connected"));
   const auto& put = request.put();
-  propose_put(std::move(call), {put.key(), put.value(), put.lease(), put.prev_kv(), put.ignore_value(),
-                                put.ignore_lease(), static_cast<uint16_t>(request.keep_versions())});
+  const Bytes owner = Bytes::take(put.key() + put.value());
+  propose_put(std::move(call), owner,
+              {owner.view().substr(0, put.key().size()), owner.view().substr(put.key().size()), put.lease(),
+               put.prev_kv(), put.ignore_value(), put.ignore_lease(), static_cast<uint16_t>(request.keep_versions())});
 }
 
-void KvService::propose_put(net::CallRef call, const mvcc::PutRequest& request) {
+void KvService::propose_put(net::CallRef call, const Bytes& owner, const mvcc::PutRequest& request) {
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_write(request.key);
-  node_.propose(*who, request, [this, call](const Status& status, const mvcc::ApplyResult* result) {
-    if (!status.is_ok()) return call->finish(status);
-    reply_to_write(*this, *call, *result, encode_put_response);
-  });
+  write<mvcc::PutResult, encode_put_response>(std::move(call), *who, owner, request);
 }
 
 void KvService::delete_range(net::CallRef call, const Bytes& in) {
@@ -263,10 +312,7 @@ void KvService::delete_range(net::CallRef call, const Bytes& in) {
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_write(request.key);
-  node_.propose(*who, request, [this, call](const Status& status, const mvcc::ApplyResult* result) {
-    if (!status.is_ok()) return call->finish(status);
-    reply_to_write(*this, *call, *result, encode_delete_range_response);
-  });
+  write<mvcc::DeleteRangeResult, encode_delete_range_response>(std::move(call), *who, in, request);
 }
 
 void KvService::txn(net::CallRef call, const Bytes& in) {
@@ -278,6 +324,7 @@ void KvService::txn(net::CallRef call, const Bytes& in) {
   if (!who.is_ok()) return call->finish(who.status());
   if (mvcc::is_read_only(request)) {
     hot_keys_.saw_read(first_key(request));
+    count_request(*call, *who, 0);
     auto done = [this, call](const Status& status, const mvcc::TxnResult* result) {
       if (!status.is_ok()) return call->finish(status);
       if (!can_encode(node_.reads(), value_bytes(*result))) return call->finish(node::err_too_many_requests());
@@ -285,13 +332,10 @@ void KvService::txn(net::CallRef call, const Bytes& in) {
       call->reply(std::span<const Bytes>(encode_txn_pieces(header(result->revision), *result)));
     };
     auto wanted = [held_by_done = call.get()] { return !held_by_done->done(); };
-    return node_.reads().read_txn(*who, in, std::move(request), std::move(done), wanted);
+    return node_.reads().read_txn(*who, in, std::move(request), std::move(done), wanted, client_of(*call, *who));
   }
   hot_keys_.saw_write(first_key(request));
-  node_.propose(*who, std::move(request), [this, call](const Status& status, const mvcc::ApplyResult* result) {
-    if (!status.is_ok()) return call->finish(status);
-    reply_to_write(*this, *call, *result, encode_txn_response);
-  });
+  write<mvcc::TxnResult, encode_txn_response>(std::move(call), *who, in, std::move(request));
 }
 
 void KvService::compact(net::CallRef call, const Bytes& in) {

@@ -110,6 +110,7 @@ void LeaseService::add_routes(net::Router& router) {
     node_.propose(*who, mvcc::LeaseRevokeRequest{request.id()},
                   [this, call](const Status& status, const mvcc::ApplyResult* result) {
                     if (!status.is_ok()) return call->finish(status);
+                    note_revision(*call, *result);
                     call->reply(encode_header_only(header(result->revision)));
                   });
   };

@@ -30,6 +30,7 @@ void LockService::add_routes(net::Router& router) {
     if (Status s = mvcc::check(gone); !s.is_ok()) return call->finish({Code::kUnknown, std::string(s.message())});
     node_.propose(*who, gone, [this, call](const Status& status, const mvcc::ApplyResult* result) {
       if (!status.is_ok()) return call->finish({Code::kUnknown, std::string(status.message())});
+      note_revision(*call, *result);
       v3lockpb::UnlockResponse reply;
       fill(reply.mutable_header(), header(result->revision));
       call->reply(serialize(reply));

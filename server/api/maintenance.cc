@@ -67,7 +67,11 @@ void MaintenanceService::alarm(net::CallRef call, const Bytes& in) {
     }
     call->reply(serialize(reply));
   };
-  if (request.action() == AlarmRequest::GET) return node_.alarm_changes().list(type, answer);
+  if (request.action() == AlarmRequest::GET) {
+    // etcd commits an entry for this call, so `etcdctl endpoint health` takes its success for proof that writes work.
+    if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok()) return call->finish(stalled);
+    return node_.alarm_changes().list(type, answer);
+  }
   if (Status s = access_.require_admin(call); !s.is_ok()) return call->finish(s);
   if (request.action() != AlarmRequest::ACTIVATE && request.action() != AlarmRequest::DEACTIVATE)
     return call->finish({Code::kInvalidArgument, "fairlead: unknown alarm action"});

@@ -353,6 +353,10 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                static_cast<double>(s.cold_reads));
   page.gauge("fairlead_cold_reads_waiting", "Reads waiting for their values to be loaded from disk.",
              static_cast<double>(node.reads().fetches_waiting()));
+  page.gauge("fairlead_reads_waiting_for_turn", "Reads of many keys that are waiting for their client's turn.",
+             static_cast<double>(node.reads().waiting_for_turn()));
+  page.gauge("fairlead_writes_waiting_for_turn", "Writes that are waiting for their client's turn to be proposed.",
+             static_cast<double>(node.proposals().window().waiting()));
   page.counter("fairlead_apply_parks_total",
                "Raft entries that could not be applied until a value had been read from disk.",
                static_cast<double>(s.apply_parks));

@@ -14,6 +14,11 @@ namespace fairlead::api {
 
 constexpr size_t kGrpcOverheadBytes = 512 * 1024;  // added to --max-request-bytes, as in etcd
 
+// Tells the audit log if the command has created a revision.
+inline void note_revision(net::ServerCall& call, const mvcc::ApplyResult& result) {
+  if (!result.events.empty() || result.events_omitted) call.note().written_revision = result.revision;
+}
+
 class Service {
  public:
   Service(const io::World& world, node::Node& node, AccessControl& access)

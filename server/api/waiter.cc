@@ -49,7 +49,8 @@ Waiter::~Waiter() {
   if (stream_ != 0) service_.node().watches().close(stream_);
 }
 
-void Waiter::acquire(Done done) {
+void Waiter::acquire(net::CallRef call, Done done) {
+  call_ = std::move(call);
   done_ = std::move(done);
   auto self = shared_from_this();
   if (lease_ != 0) {
@@ -94,6 +95,7 @@ void Waiter::enter() {
 void Waiter::entered(const mvcc::ApplyResult& applied) {
   const auto& result = std::get<mvcc::TxnResult>(applied.reply);
   if (applied.response_omitted && !result.succeeded) return finish(node::err_too_many_requests(), 0);
+  if (call_) note_revision(*call_, applied);
   in_ = true;
   create_revision_ = entered_revision_ = result.revision;
   bool other_value = false;
@@ -220,6 +222,7 @@ void Waiter::abandon() {
   if (stream_ != 0) service_.node().watches().close(std::exchange(stream_, 0));
   leave();
   done_ = nullptr;
+  call_ = {};
   std::shared_ptr<Waiter> last = std::move(self_);
 }
 
@@ -231,6 +234,7 @@ void Waiter::detach() {
 
 void Waiter::finish(const Status& status, int64_t revision) {
   if (std::exchange(over_, true)) return;
+  call_ = {};
   std::exchange(done_, nullptr)(status, revision);
 }
 
@@ -238,7 +242,7 @@ void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
                 std::function<Bytes(const Waiter& waiter, int64_t revision)> reply) {
   call->set_handler(std::make_unique<WaiterCall>(waiter));
   Waiter* owner = waiter.get();  // alive during its callback
-  waiter->acquire([call, owner, reply = std::move(reply)](const Status& status, int64_t revision) {
+  waiter->acquire(call, [call, owner, reply = std::move(reply)](const Status& status, int64_t revision) {
     // Errors have the messages of etcd's concurrency package, and no specific status code.
     if (state::is_role_rejection(status) || status == node::err_stopped()) return call->finish(status);
     if (!status.is_ok()) return call->finish({Code::kUnknown, std::string(status.message())});

@@ -23,7 +23,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   ~Waiter() override;
 
   // Answers once the key owns. A lease of 0 is granted first; the caller's own is renewed.
-  void acquire(Done done);
+  void acquire(net::CallRef call, Done done);
   // The client has gone: the key goes too, and done() will not be called.
   void abandon();
   // The server has ended the call. The key stays, so that the client can continue to wait on another member.
@@ -48,6 +48,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void finish(const Status& status, int64_t revision);
 
   const Service& service_;
+  net::CallRef call_;  // null once the waiter is done or abandoned
   state::Caller caller_;
   Kind kind_;
   std::string prefix_;

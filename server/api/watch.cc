@@ -8,12 +8,14 @@
 #include "base/lifetime.h"
 #include "server/api/proto_util.h"
 #include "server/mvcc/errors.h"
+#include "server/net/grpc_wire.h"
 
 namespace fairlead::api {
 namespace {
 
 constexpr size_t kStreamQueueBytesMax = 4 << 20;   // above it the stream's watchers become cursors
 constexpr size_t kStreamDrainMarkBytes = 1 << 20;  // below it they go on
+constexpr size_t kCopiedBatchBytesMax = 8 << 10;
 
 char* store_field(char* p, int number, uint64_t value) {
   if (value == 0) return p;
@@ -21,10 +23,13 @@ char* store_field(char* p, int number, uint64_t value) {
   return store_varint(p, value);
 }
 
+size_t watch_head_bytes_max(size_t header_bytes, const mvcc::WatchMessage& m) {
+  return header_bytes + 6 * (1 + kVarintMax) + m.cancel_reason.size();
+}
+
 // Encodes the fields of a WatchResponse that precede its events (field 11, the last). `header` is already encoded.
-Bytes encode_watch_head(std::string_view header, const mvcc::WatchMessage& m, bool more_follows = false) {
-  BytesBuilder builder(header.size() + 6 * (1 + kVarintMax) + m.cancel_reason.size());
-  char* p = std::copy(header.begin(), header.end(), builder.data());
+char* store_watch_head(char* p, std::string_view header, const mvcc::WatchMessage& m, bool more_follows = false) {
+  p = std::copy(header.begin(), header.end(), p);
   p = store_field(p, 2, static_cast<uint64_t>(m.watch_id));
   p = store_field(p, 3, m.created);
   p = store_field(p, 4, m.canceled);
@@ -33,7 +38,12 @@ Bytes encode_watch_head(std::string_view header, const mvcc::WatchMessage& m, bo
     *p++ = static_cast<char>(6 << 3 | 2);
     p = std::copy(m.cancel_reason.begin(), m.cancel_reason.end(), store_varint(p, m.cancel_reason.size()));
   }
-  const auto size = static_cast<size_t>(store_field(p, 7, more_follows) - builder.data());
+  return store_field(p, 7, more_follows);
+}
+
+Bytes encode_watch_head(std::string_view header, const mvcc::WatchMessage& m, bool more_follows = false) {
+  BytesBuilder builder(watch_head_bytes_max(header.size(), m));
+  const auto size = static_cast<size_t>(store_watch_head(builder.data(), header, m, more_follows) - builder.data());
   return std::move(builder).finish(size);
 }
 
@@ -56,8 +66,8 @@ mvcc::WatchCreateRequest create_request_of(const etcdserverpb::WatchCreateReques
 
 class WatchCall final : public net::CallHandler, public node::WatchSink {
  public:
-  WatchCall(const Service& service, WatchCalls& calls, net::ServerCall& call)
-      : service_(service), calls_(calls), call_(&call), stream_(service.node().watches().open(this)) {
+  WatchCall(const Service& service, CallAudit* audit, WatchCalls& calls, net::ServerCall& call)
+      : service_(service), audit_(audit), calls_(calls), call_(&call), stream_(service.node().watches().open(this)) {
     call.set_drain_mark(kStreamDrainMarkBytes);
     calls_.emplace(stream_, &call);
   }
@@ -82,6 +92,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
 
   void on_batch(const mvcc::WatchBatch& batch) override {
     FAILPOINT(beforeSendWatchResponse);
+    if (send_as_one_buffer(batch)) return;
     Bytes header;
     int64_t header_revision = -1;
     for (const mvcc::WatchMessage& m : batch.messages) {
@@ -102,6 +113,33 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   }
 
  private:
+  // Copying small messages is cheaper than queueing each by reference. A client that reads slowly holds one copy at
+  // most, because a stream with a queue shares the events with all others. Returns false if nothing was sent.
+  bool send_as_one_buffer(const mvcc::WatchBatch& batch) {
+    if (batch.messages.size() < 2 || batch.bytes > kCopiedBatchBytesMax) return false;
+    if (call_->queued_bytes() > 0 || !call_->takes_framed_messages()) return false;
+    const int64_t revision = batch.messages.front().revision;
+    const Bytes header = encode_header_only(service_.header(revision));
+    size_t capacity = batch.bytes;
+    for (const mvcc::WatchMessage& m : batch.messages) {
+      if (m.revision != revision || (m.may_split && m.events_end - m.events_begin > 1)) return false;
+      capacity += net::kMessageHeaderBytes + watch_head_bytes_max(header.size(), m);
+    }
+    if (capacity > kCopiedBatchBytesMax) return false;
+    BytesBuilder builder(capacity);
+    char* end = builder.data();
+    for (const mvcc::WatchMessage& m : batch.messages) {
+      char* body = end + net::kMessageHeaderBytes;
+      end = store_watch_head(body, header.view(), m);
+      for (size_t i = m.events_begin; i < m.events_end; ++i)
+        end = std::copy_n(batch.events[i].data(), batch.events[i].size(), end);
+      net::store_message_header(body - net::kMessageHeaderBytes, static_cast<size_t>(end - body));
+    }
+    const auto size = static_cast<size_t>(end - builder.data());
+    call_->send_framed_messages(std::move(builder).finish(size), batch.messages.size());
+    return true;
+  }
+
   // A create may wait for its token or its permission. What comes meanwhile waits too, so that answers keep their order.
   void handle_waiting() {
     while (!creating_ && !waiting_.empty()) {
@@ -117,6 +155,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   }
   void create(etcdserverpb::WatchCreateRequest request) {
     creating_ = true;
+    if (audit_) audited_range_ = {request.key(), request.range_end()};
     const bool invalid = request.start_revision() < 0;  // etcd says so to anybody
     auto as = [this, request = std::move(request)](const Result<state::Caller>& who) {
       if (!open_) return;
@@ -128,6 +167,8 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
     service_.access().with_caller(call_->ref(), lifetime_.guard(std::move(as)));
   }
   void created(const Status& status) {
+    if (audit_) audit_->on_watch(*call_, audited_range_.first, audited_range_.second, status);
+    audited_range_ = {};
     // These say nothing about the caller's rights. After UNAVAILABLE, clients create their watches again.
     if (status.code() == Code::kUnavailable || status.code() == Code::kResourceExhausted) {
       leave();
@@ -175,6 +216,8 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   }
 
   const Service& service_;
+  CallAudit* audit_;
+  std::pair<std::string, std::string> audited_range_;  // of the watch that is being created
   WatchCalls& calls_;
   net::ServerCall* call_;
   mvcc::StreamId stream_;
@@ -191,7 +234,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
 void WatchService::add_routes(net::Router& router) {
   router.add_stream("/etcdserverpb.Watch/Watch", net::MethodKind::kBidi,
                     [this](net::ServerCall& call) -> std::unique_ptr<net::CallHandler> {
-                      return std::make_unique<WatchCall>(*this, calls_, call);
+                      return std::make_unique<WatchCall>(*this, audit_, calls_, call);
                     });
 }
 

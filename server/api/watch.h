@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "server/api/call_audit.h"
 #include "server/api/services.h"
 
 namespace fairlead::api {
@@ -12,12 +13,15 @@ using WatchCalls = std::map<mvcc::StreamId, const net::ServerCall*>;
 
 class WatchService final : public Service {
  public:
-  using Service::Service;
+  // `audit` may be null.
+  WatchService(const io::World& world, node::Node& node, AccessControl& access, CallAudit* audit)
+      : Service(world, node, access), audit_(audit) {}
 
   void add_routes(net::Router& router);
   const WatchCalls& calls() const { return calls_; }
 
  private:
+  CallAudit* audit_;
   WatchCalls calls_;
 };
 

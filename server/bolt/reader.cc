@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/codec.h"
+#include "server/bolt/placeholder.h"
 
 namespace fairlead::bolt {
 namespace {
@@ -113,6 +114,11 @@ Result<std::unique_ptr<Reader>> Reader::open(std::shared_ptr<const Source> sourc
   };
   look(0);
   for (uint64_t offset = kPageBytesMin; offset <= kPageBytesMax; offset *= 2) look(offset);
+  if (std::string head(kPlaceholderFirstLine.size(), '\0');
+      !best && source->read(0, head).is_ok() && head == kPlaceholderFirstLine)
+    return data_loss(source->name() +
+                     " is only a placeholder in a Fairlead data directory. To get a snapshot of that directory, stop "
+                     "its member and run `fairleadctl snapshot save --data-dir DIRECTORY FILE`");
   if (!best) return data_loss(source->name() + ": not a bbolt database: no valid meta page");
   if (best->pages < kFirstDataPage || best->pages > source->size() / best->page_bytes)
     return data_loss(source->name() + ": truncated file: it has " + std::to_string(source->size()) +

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "server/import/placeholder.h"
+#include "server/import/rewrite.h"
 #include "server/mvcc/keyspace.h"
 #include "server/state/entry.h"
 #include "server/state/membership.h"
@@ -78,6 +80,12 @@ Status remove_files(io::Disk& disk, const std::string& dir, bool log_only) {
     if (path.ends_with(kMark) || name == "lost+found" || name.starts_with("registered-") ||
         (log_only && !storage::parse_log_file_name(name) && name != "LOCK"))
       continue;
+    if (name == "member") {  // It may be a link, which has to stay.
+      if (import::database_file(disk, dir) != import::DatabaseFile::kPlaceholder) continue;
+      RETURN_IF_ERROR(disk.remove(import::database_path(dir)));
+      RETURN_IF_ERROR(disk.sync_dir(path + "/snap"));
+      continue;
+    }
     if (name == "log") RETURN_IF_ERROR(remove_files(disk, path, true));
     RETURN_IF_ERROR(disk.remove(path));
   }
@@ -91,7 +99,7 @@ Result<bool> rebootstrap(const io::World& world, const Options& options, const n
   const std::string mark = config.data_dir + std::string(kMark);
   if (!w.disk->exists(mark)) {
     // An etcd data directory would be imported again.
-    if (config.force_new_cluster || w.disk->exists(config.data_dir + "/member")) return false;
+    if (config.force_new_cluster || import::has_etcd_files(*w.disk, config.data_dir)) return false;
     ASSIGN_OR_RETURN(std::optional<storage::Identity> own, storage::Store::peek(w, config.data_dir));
     if (!own) return false;
     ASSIGN_OR_RETURN(bool another, names_another_cluster(options, config, *own));

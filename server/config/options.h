@@ -145,6 +145,12 @@ struct Options {
   bool fairlead_accept_old_data = false;
   std::string fairlead_termination_log;
   std::string fairlead_primary_gate_file;
+  std::string fairlead_root_password_file;
+  std::string fairlead_limits_file;
+  std::string fairlead_audit_log;
+  std::string fairlead_audit_log_events = "writes,denials,logins,snapshots,admin";
+  int64_t fairlead_audit_log_size_bytes = 256 << 20;
+  bool fairlead_audit_log_strict = false;
 
   std::string feature_gates;
   std::string auto_compaction_mode = "periodic";

@@ -23,7 +23,7 @@ endif()
 
 fairlead_library(fairlead_console
   SOURCES key_view.cc scans.cc surveyor.cc
-  COLD_SOURCES browse.cc console.cc overview.cc pages.cc sampler.cc
+  COLD_SOURCES authors.cc browse.cc console.cc overview.cc pages.cc sampler.cc
   COLD_SOURCES ${assets}
   DEPS fairlead_api fairlead_diagnosis)
 fairlead_test(console_test SOURCES console_test.cc DEPS fairlead_console node_test_cluster)

@@ -12,6 +12,27 @@ Status check_separator(const std::string& separator) {
   return invalid_argument("fairlead: the separator must be a single byte other than 0xff");
 }
 
+void add_quotas(const node::Quotas& quotas, const KeyView& view, std::string_view below, size_t limit,
+                fairleadpb::UsageResponse& response) {
+  std::multimap<double, fairleadpb::UsageResponse::Quota, std::greater<>> fullest;
+  quotas.for_each_prefix([&](const std::string& prefix, const mvcc::PrefixUsage::Usage& usage) {
+    if (!prefix.starts_with(below) && !below.starts_with(prefix)) return;
+    const node::QuotaRule& rule = quotas.rules()[usage.pattern];
+    const double share = std::max(static_cast<double>(usage.bytes) / static_cast<double>(rule.bytes),
+                                  static_cast<double>(usage.keys) / static_cast<double>(rule.keys));
+    if ((fullest.size() == limit && share <= fullest.rbegin()->first) || !view.may_read_all(prefix)) return;
+    auto& quota = fullest.emplace(share, fairleadpb::UsageResponse::Quota())->second;
+    quota.set_prefix(prefix.substr(0, kNameBytesMax));
+    quota.set_bytes(usage.bytes);
+    quota.set_keys(usage.keys);
+    quota.set_bytes_limit(rule.bytes == INT64_MAX ? 0 : rule.bytes);
+    quota.set_keys_limit(rule.keys == INT64_MAX ? 0 : rule.keys);
+    quota.set_report_only(!rule.enforced);
+    if (fullest.size() > limit) fullest.erase(std::prev(fullest.end()));
+  });
+  for (auto& [share, quota] : fullest) *response.add_quotas() = std::move(quota);
+}
+
 }  // namespace
 
 bool accepts_writes(const node::Node& node) { return node.state().replication().primary() && !node.is_learner(); }
@@ -24,6 +45,7 @@ void BrowseService::add_routes(net::Router& router) {
   };
   add("List", &BrowseService::list);
   add("History", &BrowseService::history);
+  add("Changes", &BrowseService::changes);
   add("Usage", &BrowseService::usage);
   add("Leases", &BrowseService::leases);
 }
@@ -81,6 +103,16 @@ Status BrowseService::history(const net::CallRef& call, const Bytes& in) {
   return {};
 }
 
+Status BrowseService::changes(const net::CallRef& call, const Bytes& in) {
+  fairleadpb::ChangesRequest request;
+  RETURN_IF_ERROR(proto::parse(in, request));
+  return start(call, [call, scan = ChangesScan(request)](const KeyView& view) mutable {
+    if (!scan.step(view)) return false;
+    call->reply(proto::serialize(scan.response));
+    return true;
+  });
+}
+
 Status BrowseService::usage(const net::CallRef& call, const Bytes& in) {
   fairleadpb::UsageRequest request;
   RETURN_IF_ERROR(proto::parse(in, request));
@@ -89,8 +121,9 @@ Status BrowseService::usage(const net::CallRef& call, const Bytes& in) {
   UsageScan scan(request, window.revision);
   scan.response.set_seconds(window.seconds);
   scan.response.set_revision(node_.keyspace().revision());
-  return start(call, [call, scan](const KeyView& view) mutable {
+  return start(call, [this, call, scan, prefix = request.prefix()](const KeyView& view) mutable {
     if (!scan.step(view)) return false;
+    add_quotas(node_.quotas(), view, prefix, scan.limit(), scan.response);
     call->reply(proto::serialize(scan.response));
     return true;
   });

@@ -13,10 +13,12 @@ Console::Console(const io::World& world, node::Node& node, api::Api& api)
       api_(api),
       sampler_(*world.loop, node, api.requests()),
       browse_(world, node, api.access(), sampler_),
+      authors_(world, node, api.access(), api.audit() ? &api.audit()->log() : nullptr),
       surveyor_(*world.loop, node, api) {}
 
 void Console::add_routes(net::Router& router, bool pages) {
   browse_.add_routes(router);
+  authors_.add_routes(router);
   router.add_unary("/fairleadpb.Diagnostics/Session", std::bind_front(&Console::session, this));
   router.add_unary("/fairleadpb.Diagnostics/Overview", std::bind_front(&Console::overview, this));
   router.add_unary("/fairleadpb.Diagnostics/Samples", std::bind_front(&Console::samples, this));

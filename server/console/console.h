@@ -3,6 +3,7 @@
 // Threads: event loop only. It must outlive the net::Server, and be destroyed before the Api.
 #pragma once
 
+#include "server/console/authors.h"
 #include "server/console/browse.h"
 #include "server/console/surveyor.h"
 
@@ -27,6 +28,7 @@ class Console {
   api::Api& api_;
   Sampler sampler_;
   BrowseService browse_;
+  AuthorsService authors_;
   Surveyor surveyor_;
 };
 

@@ -63,6 +63,13 @@ std::string KeyView::short_value(const mvcc::IndexedKey& key) const {
   return record ? std::string(record->value) : "";
 }
 
+std::vector<mvcc::IndexReader::Version> KeyView::changes(std::string_view key, int64_t before, size_t limit) const {
+  const mvcc::IndexReader index(keyspace_);
+  auto versions = index.history(key, before, limit);
+  if (!versions.empty() && versions.back().revision <= index.compact_revision(key)) versions.pop_back();
+  return versions;
+}
+
 bool KeyView::may_read_all(const std::string& prefix) const {
   return readable_ == nullptr || readable_->contains(prefix, prefix_end(prefix));
 }

@@ -35,6 +35,8 @@ class KeyView {
   uint64_t history_bytes(const mvcc::IndexedKey& key) const {
     return key.live && key.revisions == 1 ? 0 : mvcc::IndexReader(keyspace_).history_bytes(key.key);
   }
+  // Returns the key's newest changes below the revision `before` that have not been compacted.
+  std::vector<mvcc::IndexReader::Version> changes(std::string_view key, int64_t before, size_t limit) const;
   bool may_read_all(const std::string& prefix) const;
   // Returns no leases for a restricted user, who sees only those of readable keys.
   std::vector<int64_t> lease_ids(int64_t from, size_t limit) const;

@@ -72,7 +72,7 @@ void remove_sizes(fairleadpb::OverviewResponse& overview) {
     member.clear_memory_bytes();
   }
   for (auto& finding : *overview.mutable_findings()) {
-    if (finding.check() != "quota" && finding.check() != "memory" && finding.check() != "compaction") continue;
+    if (!finding.check().ends_with("quota") && finding.check() != "memory" && finding.check() != "compaction") continue;
     finding.set_text("the details need the root role");
     finding.clear_advice();
   }

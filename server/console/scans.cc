@@ -104,6 +104,41 @@ void UsageScan::close_group() {
   group_.Clear();
 }
 
+ChangesScan::ChangesScan(const fairleadpb::ChangesRequest& request)
+    : cursor_(request.prefix()),
+      after_revision_(request.after_revision() > 0 ? std::min(request.after_revision(), INT64_MAX - 1) : INT64_MAX - 1),
+      after_key_(request.after_key()) {
+  cursor_.writes_after = 0;
+}
+
+// Once a change has not fitted into the page, only newer ones are of interest, because the keys come in order.
+bool ChangesScan::step(const KeyView& view) {
+  view.step(cursor_, [&](const mvcc::IndexedKey& key) {
+    if (key.writes == 0) return true;
+    const int64_t before = after_revision_ + (key.key > after_key_ ? 1 : 0);
+    for (const auto& [revision, deleted] : view.changes(key.key, before, kChangesMax + 1)) {
+      if (revision <= excluded_revision_) break;
+      if (newest_.emplace(Order{-revision, key.key}, deleted).second) key_bytes_ += key.key.size();
+      while (newest_.size() > kChangesMax || (newest_.size() > 1 && key_bytes_ > ListScan::kPageBytes)) {
+        const Order oldest = newest_.extract(std::prev(newest_.end())).key();
+        key_bytes_ -= oldest.second.size();
+        excluded_revision_ = -oldest.first;
+      }
+    }
+    return true;
+  });
+  cursor_.writes_after = excluded_revision_;
+  if (!cursor_.done) return false;
+  response.set_more(excluded_revision_ > 0);
+  for (const auto& [order, deleted] : newest_) {
+    auto* change = response.add_changes();
+    change->set_revision(-order.first);
+    change->set_key(order.second);
+    change->set_deleted(deleted);
+  }
+  return true;
+}
+
 LeaseScan::LeaseScan(const fairleadpb::LeasesRequest& request)
     : cursor_(request.prefix()),
       prefix_size_(request.prefix().size()),

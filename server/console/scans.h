@@ -40,6 +40,7 @@ class UsageScan {
 
   UsageScan(const fairleadpb::UsageRequest& request, int64_t writes_after);
   bool step(const KeyView& view);
+  size_t limit() const { return limit_; }
 
   fairleadpb::UsageResponse response;
 
@@ -52,6 +53,26 @@ class UsageScan {
   fairleadpb::UsageRequest::Order order_;
   fairleadpb::KeyGroup group_;
   std::multimap<uint64_t, fairleadpb::KeyGroup, std::greater<>> largest_;
+};
+
+class ChangesScan {
+ public:
+  static constexpr size_t kChangesMax = 50;
+
+  explicit ChangesScan(const fairleadpb::ChangesRequest& request);
+  bool step(const KeyView& view);
+
+  fairleadpb::ChangesResponse response;
+
+ private:
+  using Order = std::pair<int64_t, std::string>;  // the negated revision, and the key
+
+  Cursor cursor_;
+  int64_t after_revision_;
+  std::string after_key_;
+  std::map<Order, bool> newest_;  // whether each change is a deletion
+  size_t key_bytes_ = 0;
+  int64_t excluded_revision_ = 0;  // the revision of the newest change that did not fit
 };
 
 // The caller fills in the TTLs.

@@ -144,8 +144,9 @@ void judge_reads(const Survey& s, Findings& out) {
 void check_stalled_writes(const Survey& s, Findings& out) {
   for (const MemberView& v : s.members)
     for (const std::string& error : v.status.errors())
-      if (error.starts_with("writes are stalled"))
-        out.push_back({"writes", Level::kFail, v.name(), error, "check the members' disks, and the network between them"});
+      if (is_stall_error(error))
+        out.push_back(
+            {"writes", Level::kFail, v.name(), error, "check the members' disks, and the network between them"});
 }
 
 void judge_alarms(const Survey& s, Findings& out) {
@@ -206,8 +207,9 @@ void judge_quota(const Survey& s, Findings& out) {
                      " quota used (" + std::to_string(static_cast<int>(most * 100)) + "%)";
   Level level = most >= kQuotaFailShare ? Level::kFail : most >= kQuotaWarnShare ? Level::kWarn : Level::kOk;
   if (const std::string compaction = fullest->compaction_advice(); level != Level::kOk && !compaction.empty())
-    return out.push_back({"quota", level, fullest->name(), text,
-                          "writes fail at the quota: " + compaction + "; `fairleadctl usage` shows which keys take the space"});
+    return out.push_back(
+        {"quota", level, fullest->name(), text,
+         "writes fail at the quota: " + compaction + "; `fairleadctl usage` shows which keys take the space"});
   out.push_back({"quota", level, fullest->name(), text,
                  level == Level::kOk ? ""
                  : fullest->fairlead()

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "base/units.h"
 #include "server/diagnosis/findings.h"
+#include "server/diagnosis/limits.h"
 
 namespace fairlead::diagnosis {
 namespace {
@@ -125,11 +126,13 @@ void judge_history(const Survey& s, Findings& out) {
   std::string text = "history holds " + format_count(static_cast<int64_t>(history), "revision") + " for " +
                      format_count(static_cast<int64_t>(keys), "key") +
                      (compacted == 0 ? " and was never compacted" : "");
-    const std::string compaction = v->compaction_advice();
+  const std::string compaction = v->compaction_advice();
   if (many || history > kHistoryWarnRevisions)
-    out.push_back({"compaction", Level::kWarn, "", text,
- (compaction.empty() ? "" : compaction + "; ") + "set --auto-compaction-retention (for example 1h), or compact regularly; kube-apiserver compacts "
-                   "automatically"});
+    out.push_back(
+        {"compaction", Level::kWarn, "", text,
+         (compaction.empty() ? "" : compaction + "; ") +
+             "set --auto-compaction-retention (for example 1h), or compact regularly; kube-apiserver compacts "
+             "automatically"});
   else
     out.push_back({"compaction", Level::kOk, "", text, ""});
 }
@@ -195,6 +198,7 @@ Findings judge_health(const Survey& s, const Survey* earlier, const Limits& limi
   judge_size(s, out);
   judge_versions(s, out);
   judge_history(s, out);
+  check_limits_and_audit(s, out);
   for (const MemberView& v : s.members) {
     if (!v.answers) continue;
     judge_round_trip(v, limits, out);
@@ -239,11 +243,12 @@ Findings judge_certificates(const std::vector<SeenCertificate>& seen, const Limi
       first = std::min(first, one.not_after);
     }
     if (!c.verify.empty() && !expired)
-      out.push_back(
-          {"certificates", Level::kFail, c.where, "certificate verification failed: " + c.verify,
-           c.verify == c.wrong_name ? "connect by a name that is in the certificate, or issue one that is valid for " + c.url :
-           "pass the issuing CA with --cacert, and check that the certificate's SANs include the member's address (" +
-               c.url + ")"});
+      out.push_back({"certificates", Level::kFail, c.where, "certificate verification failed: " + c.verify,
+                     c.verify == c.wrong_name
+                         ? "connect by a name that is in the certificate, or issue one that is valid for " + c.url
+                         : "pass the issuing CA with --cacert, and check that the certificate's SANs include the "
+                           "member's address (" +
+                               c.url + ")"});
   }
   if (!seen.empty() && out.empty())
     out.push_back(

@@ -20,11 +20,14 @@ inline constexpr std::string_view kSurveyMetrics[] = {"etcd_debugging_mvcc_compa
                                                       "etcd_disk_wal_fsync_",
                                                       "etcd_network_active_peers",
                                                       "etcd_network_peer_round_trip_",
+                                                      "fairlead_audit_",
                                                       "fairlead_build_info",
                                                       "fairlead_data_memory_",
                                                       "fairlead_disk_free_bytes",
                                                       "fairlead_history_bytes",
-"fairlead_memory_limit_bytes",
+                                                      "fairlead_limits_",
+                                                      "fairlead_memory_limit_bytes",
+                                                      "fairlead_quota_",
                                                       "fairlead_replication_",
                                                       "fairlead_tls_certificate_",
                                                       "fairlead_unix_time_seconds",
@@ -57,6 +60,9 @@ struct MemberView {
   // Says what a compaction would free, and how to run it. Returns "" if that is little or unknown.
   std::string compaction_advice() const;
 };
+
+// Returns whether an item of a member's Status.errors says that its writes make no progress.
+inline bool is_stall_error(std::string_view error) { return error.starts_with("writes are stalled"); }
 
 struct Survey {
   std::vector<MemberView> members;    // of the cluster, in the list's order; without a list, whoever answers

@@ -206,6 +206,10 @@ class GatewayCall final : public net::ServerCall {
       reply_->end();
     } else {
       std::string body = error_json(status, options_);
+      if (!error_metadata_.empty())
+        body.insert(body.size() - 1, R"(,"details":[{"@type":"type.googleapis.com/google.rpc.ErrorInfo","reason":)" +
+                                         json_string(status.reason()) + R"(,"domain":"fairlead","metadata":{)" +
+                                         error_metadata_ + "}}]");
       if (route_.kind != net::MethodKind::kUnary && in_stream_) body = "{\"error\":" + body + "}\n";
       net::HttpResponse response = net::HttpResponse::json(http_status(status.code()), body);
       if (status.code() == Code::kUnauthenticated)
@@ -213,6 +217,9 @@ class GatewayCall final : public net::ServerCall {
       reply_->send(std::move(response));
     }
     over(status);
+  }
+  void set_error_metadata(std::string name, std::string value) override {
+    error_metadata_ = json_string(name) + ":" + json_string(value);
   }
 
   size_t queued_bytes() const override { return done_ ? 0 : reply_->queued_bytes(); }
@@ -396,6 +403,7 @@ class GatewayCall final : public net::ServerCall {
   GatewayOptions options_;
   net::HttpRequest request_;
   net::HttpReplyPtr reply_;
+  std::string error_metadata_;  // a field of a JSON object
   LineReply* lines_;  // reply_, of a WebSocket that is open
   net::CallRef self_;
   std::unique_ptr<net::CallHandler> handler_;
@@ -413,8 +421,6 @@ class GatewayCall final : public net::ServerCall {
 };
 
 }  // namespace
-
-
 
 void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
                   net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines) {

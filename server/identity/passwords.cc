@@ -99,7 +99,8 @@ void Passwords::hash(std::string password, std::function<void(Result<std::string
   if (!taken) done(err_too_many_requests());
 }
 
-void Passwords::check(std::string hash, std::string password, std::function<void(Result<bool>)> done, PasswordRequest request) {
+void Passwords::check(std::string hash, std::string password, std::function<void(Result<bool>)> done,
+                      PasswordRequest request) {
   request.bytes += password.size();
   auto task = std::make_shared<Task>();
   bool real = !hash.empty() && password.find('\0') == std::string::npos;

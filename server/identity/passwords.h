@@ -38,7 +38,8 @@ class Passwords {
 
   void hash(std::string password, std::function<void(Result<std::string>)> done);
   // An empty hash fits no password, and takes as long to say so: who is not a user must not be told faster.
-  void check(std::string hash, std::string password, std::function<void(Result<bool>)> done, PasswordRequest request = {});
+  void check(std::string hash, std::string password, std::function<void(Result<bool>)> done,
+             PasswordRequest request = {});
   size_t waiting() const { return waiting_count_; }
 
  private:

@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "server/import/ancestry.h"
+#include "server/import/placeholder.h"
 #include "server/import/v2_bucket.h"
 #include "server/mvcc/history_limits.h"
 #include "server/mvcc/lease.h"
@@ -105,7 +106,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
   m.shared.segments = segments_;
   m.local.cluster = identity.cluster;
   m.local.member = identity.member;
-  m.local.store = StoreId{world_.random->next() | 1};
+  m.local.store = in_place_ ? *in_place_ : StoreId{world_.random->next() | 1};
   m.local.log_id = world_.random->next();
   m.local.log_position = kLogBatch;
   m.local.reason = storage::ManifestReason::kCheckpoint;
@@ -113,6 +114,10 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
   RETURN_IF_ERROR(write_log(identity, m.local.log_id));
   RETURN_IF_ERROR(world_.disk->sync_dir(dir_));
   RETURN_IF_ERROR(storage::write_manifest(*world_.disk, dir_, m));
+  if (!in_place_) {
+    RETURN_IF_ERROR(install_placeholder(*world_.disk, dir_, "", m.local.store).status());
+    RETURN_IF_ERROR(write_etcd_record(*world_.disk, dir_, {}));
+  }
   for (const storage::SegmentInfo& s : segments_) report_.bytes += s.size_bytes;
   return report_;
 }
@@ -274,7 +279,10 @@ Status DirectoryWriter::close_segment() {
   ASSIGN_OR_RETURN(storage::SegmentInfo info, segment_->finish());
   segments_.push_back(info);
   segment_ = nullptr;
-  return {};
+  if (!on_progress_) return {};
+  Progress progress{.records = report_.records};
+  for (const storage::SegmentInfo& written : segments_) progress.written_bytes += written.size_bytes;
+  return on_progress_(progress);
 }
 
 Status DirectoryWriter::remove_segments() {

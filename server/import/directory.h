@@ -61,6 +61,11 @@ class DirectoryWriter {
     records_ = records;
     limit_records_ = std::move(limits);
   }
+  // Before write(). The directory has etcd's files, so it gets no placeholder yet.
+  void set_in_place(StoreId store, OnProgress on_progress) {
+    in_place_ = store;
+    on_progress_ = std::move(on_progress);
+  }
 
  private:
   Status write_keys();
@@ -83,6 +88,8 @@ class DirectoryWriter {
   std::map<std::string, std::string> limit_records_;
   const V2Records* v2_;  // null: none
   Report report_;
+  std::optional<StoreId> in_place_;
+  OnProgress on_progress_;
   std::optional<state::Origin> origin_;
   state::Ancestry parent_;
   int64_t revision_max_ = INT64_MAX;

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "base/text.h"
 #include "server/import/entries.h"
 #include "server/import/etcd_wal.h"
 #include "server/import/rewrite.h"
@@ -33,6 +34,11 @@ bool is_before_3_5(const bolt::EtcdState& state) { return state.term == 0; }
 
 uint64_t progress_of(const bolt::EtcdState& state, const EtcdWal& wal) {
   return is_before_3_5(state) ? wal.last_index : state.consistent_index;
+}
+
+std::string fingerprint_of(const EtcdWal& wal) {
+  return "term " + std::to_string(wal.term) + ", vote " + hex(wal.vote) + ", last index " +
+         std::to_string(wal.last_index) + ", checksum " + hex(wal.checksum);
 }
 
 Status open_database(io::Disk& disk, const TakeOverArgs& args, EtcdMemberData& out) {
@@ -288,6 +294,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   ASSIGN_OR_RETURN(EtcdWal wal, read_wal(*world.disk, wal_dir(args), applied, apply));
   replay.expect(applied);
   out.progress = progress_of(out.state, wal);
+  out.wal_fingerprint = fingerprint_of(wal);
   RETURN_IF_ERROR(catch_up(wal, replay, out.state));
   const AddAdvice with_advice = as_backup ? cannot_back_up : cannot_import;
   as_backup = as_backup || is_backup(out.state, wal);
@@ -326,6 +333,11 @@ Result<uint64_t> etcd_progress(io::Disk& disk, const TakeOverArgs& args) {
   if (!is_before_3_5(data.state)) return data.state.consistent_index;
   ASSIGN_OR_RETURN(const EtcdWal wal, read_wal(disk, wal_dir(args), kAllEntries));
   return progress_of(data.state, wal);
+}
+
+Result<std::string> wal_fingerprint(io::Disk& disk, const TakeOverArgs& args) {
+  ASSIGN_OR_RETURN(const EtcdWal wal, read_wal(disk, wal_dir(args), kAllEntries));
+  return fingerprint_of(wal);
 }
 
 }  // namespace fairlead::import

@@ -26,6 +26,7 @@ struct EtcdMemberData {
   Identity identity;  // the cluster ID, member ID, membership and log position
   std::optional<V2Records> v2;
   uint64_t progress = 0;  // See etcd_progress().
+  std::string wal_fingerprint;
 };
 
 // `args` names etcd's directories. With `as_backup`, the result starts a new single-member cluster instead of
@@ -37,5 +38,8 @@ Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const Ta
 
 // Returns a number that increases whenever etcd runs on the directory, which reveals an outdated conversion.
 Result<uint64_t> etcd_progress(io::Disk& disk, const TakeOverArgs& args);
+
+// Returns a text that changes whenever etcd writes to its WAL. It reads the whole WAL, and not the database.
+Result<std::string> wal_fingerprint(io::Disk& disk, const TakeOverArgs& args);
 
 }  // namespace fairlead::import

@@ -104,6 +104,7 @@ class WalReader {
     }
     crc_ = crc32c_extend(crc_, data);
     if (crc_ != crc) return false;
+    out_.checksum = crc_;
     if (type == kMetadata) return take_metadata(data);
     if (type == kState) return take_state(data);
     if (type == kEntry) return take_entry(data);

@@ -35,6 +35,7 @@ struct EtcdWal {
   uint64_t vote = 0;
   uint64_t commit = 0;
   uint64_t last_index = 0;
+  uint32_t checksum = 0;                   // of all complete records
   uint64_t snapshot_index = 0;             // of the last snapshot that was committed
   std::vector<uint64_t> snapshot_members;  // its voters and learners; empty before 3.5
   bool version_test = false;      // some entry, wherever, holds the one request that etcd 3.5 does not know

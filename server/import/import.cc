@@ -5,6 +5,7 @@
 #include "base/join.h"
 #include "server/bolt/etcd.h"
 #include "server/import/directory.h"
+#include "server/import/placeholder.h"
 #include "server/import/public_snapshot.h"
 #include "server/import/v2_bucket.h"
 #include "server/import/v2_snap.h"
@@ -197,7 +198,7 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args,
 }
 
 bool is_etcd_directory(io::Disk& disk, const std::string& dir) {
-  return disk.exists(dir + "/member/snap/db") && !disk.exists(dir + "/manifest");
+  return database_file(disk, dir) == DatabaseFile::kEtcd && !disk.exists(dir + "/manifest");
 }
 
 }  // namespace fairlead::import

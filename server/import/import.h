@@ -38,6 +38,14 @@ struct Report {
   uint64_t parent_timeline = 0;  // 0: unknown
 };
 
+struct Progress {
+  uint64_t records = 0;
+  uint64_t written_bytes = 0;
+  uint64_t database_bytes = 0;  // the size of etcd's file, which includes free pages
+};
+// Called after each data file. An error cancels the import.
+using OnProgress = std::function<Status(const Progress&)>;
+
 // etcdutl snapshot restore: the same arguments, the same checks, the same errors.
 struct RestoreArgs {
   std::string snapshot_path;  // or a .snap file of etcd: the v2 store alone

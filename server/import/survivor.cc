@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/import/etcd_files.h"
 #include "server/import/import.h"
 #include "server/import/public_snapshot.h"
 #include "server/peer/starts.h"
@@ -15,6 +16,16 @@ namespace {
 Status check_supported(const state::State& state, const std::string& dir) {
   RETURN_IF_ERROR(state.check_version(state::kOwnLevel));
   return state.check_feature_level(state::kLevelNewest, dir);
+}
+
+// After a rollback to etcd, the directory still has Fairlead's import, which lacks the later writes.
+Status check_etcd_is_replaced(const io::World& world, const std::string& dir, const std::string& wal_dir) {
+  if (database_file(*world.disk, dir) == DatabaseFile::kPlaceholder) return {};
+  ASSIGN_OR_RETURN(const std::unique_ptr<EtcdFiles> files, EtcdFiles::open(world, {.dir = dir, .wal_dir = wal_dir}));
+  if (!files->usable()) return {};
+  return failed_precondition(dir +
+                             " is still an etcd data directory. Fairlead has imported it, but has not taken part in "
+                             "the cluster, so its copy may be outdated. etcd can start on this directory as it is");
 }
 
 }  // namespace
@@ -56,6 +67,7 @@ Result<std::unique_ptr<Survivor>> Survivor::open(const io::World& world, const s
   if (wal_dir.empty() && !world.disk->exists(dir + "/log"))
     return failed_precondition(dir + " does not contain the Raft log: specify its directory with --wal-dir");
   std::unique_ptr<Survivor> out(new Survivor(world));
+  RETURN_IF_ERROR(check_etcd_is_replaced(out->world_, dir, wal_dir));
   RETURN_IF_ERROR(out->load(dir, wal_dir));
   return out;
 }

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/proto_message.h"
 #include "server/import/fields.h"
 
 namespace fairlead::import {
@@ -56,9 +57,17 @@ uint64_t V2Cluster::apply(const WalEntry& entry) {
     load(request.path, request.value);
     return 1;
   }
-  // etcd 3.4 has neither of these requests, so the attributes are not needed.
   const Message request(Message(entry.data).bytes(entry.request));
-  if (entry.request == kAttributesSet) return members_.count(request.number(1));
+  if (entry.request == kAttributesSet) {
+    const auto member = members_.find(request.number(1));
+    if (member == members_.end()) return 0;
+    member->second.name = Message(request.bytes(2)).text(1);
+    member->second.client_urls.clear();
+    for_each_field(request.bytes(2), [&](const ProtoField& field) {
+      if (field.number == 2) member->second.client_urls.emplace_back(field.bytes);
+    });
+    return 1;
+  }
   version_ = request.text(1);
   return 1;
 }

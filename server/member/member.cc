@@ -8,11 +8,14 @@
 #include "server/console/console.h"
 #include "server/discovery_service/service.h"
 #include "server/identity/passwords.h"
+#include "server/limits/limits_file.h"
+#include "server/member/root_password.h"
 #include "server/net/stream_relay.h"
 
 namespace fairlead::server_member {
 
 Member::Member(const io::World& world, Settings settings) : world_(world), settings_(std::move(settings)) {
+  if (settings_.blocking_workers == nullptr) settings_.blocking_workers = world.workers;
   if (settings_.client_server.io_threads.empty()) return;
   relayed_net_ = net::relay_connections(*world.loop, *settings_.client_server.io_threads.front(), *world.net);
   world_.net = relayed_net_.get();
@@ -26,7 +29,9 @@ Status Member::start(Callbacks callbacks) {
   CHECK(phase_ == Phase::kNew && !node_, "member started twice");
   callbacks_ = std::move(callbacks);
   RETURN_IF_ERROR(open_node());
+  RETURN_IF_ERROR(open_audit_log());
   RETURN_IF_ERROR(open_api());
+  RETURN_IF_ERROR(open_limits_file());
   node_->start();  // its hook runs before the servers' hooks, so responses are sent in the same iteration
   if (discovery_service_) discovery_service_->start();
   RETURN_IF_ERROR(start_servers());
@@ -34,7 +39,12 @@ Status Member::start(Callbacks callbacks) {
   node_->roles().set_listener(lifetime_.guard([this] { on_role_changed(); }));
   on_role_changed();
   node_->on_published([this] {
-    if (phase_ <= Phase::kRunning) callbacks_.on_ready(serve_clients());
+    const auto serve = [this] {
+      if (phase_ <= Phase::kRunning) callbacks_.on_ready(serve_clients());
+    };
+    if (settings_.root_password.empty()) return serve();
+    root_password_ = std::make_unique<RootPassword>(world_, *node_, settings_.api.auth.bcrypt_cost,
+                                                    std::move(settings_.root_password), serve);
   });
   phase_ = Phase::kRunning;
   return {};
@@ -48,6 +58,22 @@ Status Member::open_node() {
   return {};
 }
 
+Status Member::open_audit_log() {
+  if (settings_.audit.path.empty()) return {};
+  audit_log_ = std::make_unique<audit::Log>(world_, *settings_.blocking_workers, settings_.audit);
+  settings_.api.audit_log = audit_log_.get();
+  const Status status = audit_log_->open();
+  return status.is_ok() ? status : invalid_argument("--fairlead-audit-log: " + std::string(status.message()));
+}
+
+Status Member::open_limits_file() {
+  if (settings_.limits_file.empty()) return {};
+  limits_file_ = std::make_unique<limits::LimitsFile>(
+      world_, *settings_.blocking_workers, *node_, api_->rate_limiter(),
+      limits::LimitsFile::Options{settings_.limits_file, !settings_.auto_compaction.off()});
+  return limits_file_->open();
+}
+
 Status Member::open_api() {
   int& cost = settings_.api.auth.bcrypt_cost;
   if (cost < identity::kBcryptCostMin || cost > identity::kBcryptCostMax) {
@@ -57,6 +83,7 @@ Status Member::open_api() {
   }
   api_v2_ = std::make_unique<api_v2::Api>(world_, *node_, settings_.api_v2, cost);
   settings_.api.serve_v2 = std::bind_front(&api_v2::Api::serve, api_v2_.get());
+  settings_.api.v2_user = std::bind_front(&api_v2::Api::user_of, api_v2_.get());
   if (settings_.discovery_service) open_discovery_service();
   api_ = std::make_unique<api::Api>(world_, *node_, settings_.api);
   if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
@@ -68,6 +95,8 @@ Status Member::open_api() {
   api_->set_more_metrics([this](telemetry::Page& page) {
     if (discovery_service_) discovery_service_->add_metrics(page);
     if (console_) console_->add_metrics(page);
+    if (limits_file_) limits_file_->add_metrics(page);
+    if (api_->audit()) api_->audit()->add_metrics(page);
   });
   add_client_routes();
   api_->add_metrics_routes(metrics_router_);
@@ -126,6 +155,7 @@ void Member::start_compactor() {
 }
 
 Status Member::serve_clients() {
+  callbacks_.before_serving();
   const Listeners& listeners = settings_.listeners;
   RETURN_IF_ERROR(listen(*client_server_, listeners.client, client_router_, *world_.log).status());
   RETURN_IF_ERROR(listen(*client_server_, listeners.client_http, client_http_router_, *world_.log).status());
@@ -202,21 +232,26 @@ void Member::check_drain(io::Nanos deadline) {
 void Member::finish_drain() {
   if (phase_ != Phase::kDraining) return;
   phase_ = Phase::kDrained;
-  if (is_node_stopped_) return flush_traces();
-  world_.loop->post(lifetime_.guard([this] { node_->stop(lifetime_.guard([this] { flush_traces(); })); }));
+  if (is_node_stopped_) return flush_telemetry();
+  world_.loop->post(lifetime_.guard([this] { node_->stop(lifetime_.guard([this] { flush_telemetry(); })); }));
 }
 
-// Exports the remaining spans, if the collector responds quickly.
-void Member::flush_traces() {
+// Writes the rest of the audit log and exports the remaining spans, if that is quick.
+void Member::flush_telemetry() {
   if (phase_ != Phase::kDrained) return;
   phase_ = Phase::kFlushing;
   auto finish = lifetime_.guard([this] { finish_stop(); });
-  api_->flush_traces(finish);
+  auto flush_traces = lifetime_.guard([this, finish] { api_->flush_traces(finish); });
+  audit_log_ ? audit_log_->flush(flush_traces) : flush_traces();
   world_.loop->add_timer(world_.loop->now() + kTraceFlushMax, finish);
 }
 
 void Member::finish_stop() {
-  if (std::exchange(phase_, Phase::kStopped) != Phase::kStopped) callbacks_.on_stopped();
+  if (std::exchange(phase_, Phase::kStopped) == Phase::kStopped) return;
+  if (audit_log_ && audit_log_->buffered_bytes() > 0)
+    world_.log->error("stopping without writing the end of the audit log",
+                      {{"lost-bytes", audit_log_->buffered_bytes()}});
+  callbacks_.on_stopped();
 }
 
 }  // namespace fairlead::server_member

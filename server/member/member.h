@@ -2,7 +2,7 @@
 //
 // Start: recover the node, add the services, listen for peers and metrics. As in etcd, client listeners open only after
 // the member has published itself to the cluster, so an accepted connection can be served.
-// Stop: hand over leadership, drain the clients, stop the node, flush the traces. Peers and metrics are served until
+// Stop: hand over leadership, drain the clients, stop the node, flush traces and audit log. Peers and metrics are served until
 // destruction.
 //
 // Threads: event loop only. It may be destroyed in any state, but not inside one of its callbacks.
@@ -38,13 +38,18 @@ class Console;
 namespace fairlead::discovery_service {
 class Service;
 }
+namespace fairlead::limits {
+class LimitsFile;
+}
 
 namespace fairlead::server_member {
+
+class RootPassword;
 
 constexpr io::Nanos kDrainMax = 20 * io::kSecond;  // time for requests to finish at shutdown
 // The time for requests that are on their way to an idle connection, and for the last errors of a removed member.
 constexpr io::Nanos kDrainIdle = 200 * io::kMillisecond;
-constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
+constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;                    // also for the audit log
 constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the stop reason after a removal
 // A dedicated discovery service (`fairlead discovery`) serves the etcd API only on this socket in its data directory.
 constexpr std::string_view kAdminSocketName = "admin.sock";
@@ -64,10 +69,17 @@ struct Settings {
   MeasureMemory measure_memory;             // returns the process's memory usage
   Listeners listeners;
   std::string primary_gate_file;
+  std::string limits_file;
+  audit::Options audit;
+  // For files whose disk may stall without stalling the member. If it is null, the world's workers are used.
+  io::Workers* blocking_workers = nullptr;
+  std::string root_password;  // If set, clients are served only once authentication is enabled.
 };
 
 // Each callback runs at most once. After an error or on_stopped the owner destroys the member.
 struct Callbacks {
+  // Called just before the client addresses are bound.
+  std::function<void()> before_serving = [] {};
   // Called when clients are being served, or with an error if a client address cannot be bound.
   std::function<void(const Status&)> on_ready = [](const Status&) {};
   // Called after the node has logged a fatal error.
@@ -99,7 +111,9 @@ class Member {
   enum class Phase { kNew, kRunning, kStopping, kDraining, kDrained, kFlushing, kStopped };
 
   Status open_node();
+  Status open_audit_log();
   Status open_api();
+  Status open_limits_file();
   void open_discovery_service();
   void add_client_routes();
   Status start_servers();
@@ -111,7 +125,7 @@ class Member {
   void drain(io::Nanos limit);
   void check_drain(io::Nanos deadline);
   void finish_drain();
-  void flush_traces();
+  void flush_telemetry();
   void finish_stop();
   bool is_dedicated() const { return settings_.discovery_service && settings_.discovery_service->dedicated; }
 
@@ -123,10 +137,13 @@ class Member {
   std::unique_ptr<io::Net> relayed_net_;  // with I/O threads
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<PrimaryGate> primary_gate_;
+  std::unique_ptr<RootPassword> root_password_;
   std::unique_ptr<node::AutoCompactor> compactor_;
   std::unique_ptr<api_v2::Api> api_v2_;
   std::unique_ptr<discovery_service::Service> discovery_service_;
+  std::unique_ptr<audit::Log> audit_log_;
   std::unique_ptr<api::Api> api_;
+  std::unique_ptr<limits::LimitsFile> limits_file_;
   std::unique_ptr<console::Console> console_;
   net::Router admin_router_, client_router_, client_http_router_, metrics_router_, peer_router_;
   std::unique_ptr<net::Server> client_server_, peer_server_;

@@ -147,6 +147,16 @@ TEST_F(MemberTest, OnlyAWriteWithoutProgressCountsAsStalled) {
   EXPECT_EQ(node.progress().check_writes(), Status());
   sim_.run_for(2 * io::kSecond);
   EXPECT_TRUE(node.progress().check_writes().message().starts_with("writes are stalled: this member's disk"));
+
+  std::optional<Status> health_check;
+  on_loop([&] {
+    client_ = std::make_unique<net::Client>(*world_.loop, world_.net->connect(kClientAddress), net::ClientOptions());
+    const net::Metadata metadata = {{"fairlead-health-check", "true"}};
+    client_->unary("/etcdserverpb.KV/Range", Bytes::copy("\x0a\x01k"),
+                   [&](const Status& status, const Bytes&) { health_check = status; }, {.metadata = &metadata});
+  });
+  ASSERT_TRUE(wait([&] { return health_check.has_value(); }));
+  EXPECT_TRUE(health_check->message().starts_with("writes are stalled"));
 }
 
 TEST_F(MemberTest, DrainWithoutClientsDoesNotWait) {

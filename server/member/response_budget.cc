@@ -47,7 +47,7 @@ bool ResponseBudget::reserve(Reservation& reservation, size_t bytes) {
   if (bytes - reservation.bytes > free_bytes()) return false;
   // Sizes are estimates, and a refused read starts over. So it is checked again only when it has doubled.
   if (bytes > 2 * reservation.admitted_bytes) {
-    bool overtakes = reservation.bytes == 0 && !waiting_.empty();
+    bool overtakes = reservation.bytes == 0 && waiting() > 0;
     if (overtakes || used_bytes() - reservation.bytes >= limits_.bytes_max) return false;
     reservation.admitted_bytes = bytes;
   }
@@ -66,12 +66,22 @@ void ResponseBudget::resize(Reservation& reservation, size_t bytes) {
 }
 
 void ResponseBudget::wait(Waiter waiter) {
-  if (waiting_.size() >= limits_.waiting_max) return reject(waiter);
+  if (waiting() >= limits_.waiting_max) return reject(waiter);
   ++counters_.waits;
-  io::Nanos since = waiter.reservation->waiting_since.value_or(loop_.now());
-  waiter.reservation->waiting_since = since;
-  waiting_.emplace(since, std::move(waiter));
+  // A read that has to start over keeps its place.
+  using Place = node::FairQueue<Waiter>::Place;
+  const Place place = waiter.reservation->waiting_since ? Place::kFirst : Place::kLast;
+  if (place == Place::kLast) waiter.reservation->waiting_since = loop_.now();
+  const node::ClientId client = waiter.client;
+  const size_t cost = waiter.bytes;
+  node::FairQueue<Waiter>& queue = waiter.paged ? waiting_paged_ : waiting_;
+  queue.push(client, cost, std::move(waiter), place);
   schedule_poll();
+}
+
+node::FairQueue<ResponseBudget::Waiter>* ResponseBudget::next_queue(bool with_paged) {
+  if (!with_paged || waiting_paged_.empty()) return waiting_.empty() ? nullptr : &waiting_;
+  return waiting_.empty() || paged_is_next_ ? &waiting_paged_ : &waiting_;
 }
 
 void ResponseBudget::reject(const Waiter& waiter) {
@@ -81,19 +91,20 @@ void ResponseBudget::reject(const Waiter& waiter) {
 }
 
 void ResponseBudget::schedule_poll() {
-  if (waiting_.empty() || std::exchange(poll_scheduled_, true)) return;
+  if (waiting() == 0 || std::exchange(poll_scheduled_, true)) return;
   loop_.add_timer(loop_.now() + kPollInterval, lifetime_.guard([this] { poll(); }));
 }
 
 void ResponseBudget::poll() {
   poll_scheduled_ = false;
   for (size_t admitted = 0; admitted < kPollBytesMax && used_bytes() < limits_.bytes_max;) {
-    auto next =
-        std::ranges::find_if(waiting_, [&](const auto& w) { return !w.second.paged || reads_.has_free_cursor(); });
-    if (next == waiting_.end()) break;
-    next->second.bytes = std::min<size_t>(next->second.bytes, largest().bytes_max);
-    if (next->second.bytes > free_bytes()) break;
-    Waiter waiter = std::move(waiting_.extract(next).mapped());
+    node::FairQueue<Waiter>* queue = next_queue(reads_.has_free_cursor());
+    if (!queue) break;
+    Waiter& next = queue->front();
+    next.bytes = std::min<size_t>(next.bytes, largest().bytes_max);
+    if (next.bytes > free_bytes()) break;
+    const Waiter waiter = queue->pop();
+    paged_is_next_ = !waiter.paged;
     if (!waiter.wanted()) {
       reject(waiter);
       continue;
@@ -111,14 +122,14 @@ void ResponseBudget::poll() {
 void ResponseBudget::sweep() {
   last_sweep_ = loop_.now();
   std::vector<Waiter> ended;
-  for (auto it = waiting_.begin(); it != waiting_.end();) {
-    auto one = it++;
-    if (!one->second.wanted() || loop_.now() - one->first >= limits_.wait_max)
-      ended.push_back(std::move(waiting_.extract(one).mapped()));
-  }
+  const auto has_ended = [this](const Waiter& waiter) {
+    return !waiter.wanted() || loop_.now() - *waiter.reservation->waiting_since >= limits_.wait_max;
+  };
+  waiting_.extract_if(has_ended, ended);
+  waiting_paged_.extract_if(has_ended, ended);
   for (const Waiter& waiter : ended) reject(waiter);
-  if (waiting_.empty()) return;
-  const bool lacks_memory = waiting_.begin()->second.bytes > free_bytes();
+  if (waiting() == 0) return;
+  const bool lacks_memory = next_queue(true)->front().bytes > free_bytes();
   counters_.readers_dropped += server_.drop_slow_readers(lacks_memory ? kResponseBudgetMin : limits_.bytes_max);
 }
 
@@ -126,7 +137,7 @@ ResponseBudget::Stats ResponseBudget::stats() const {
   Stats stats = counters_;
   stats.bytes_max = limits_.bytes_max;
   stats.bytes = used_bytes();
-  stats.waiting = waiting_.size();
+  stats.waiting = waiting();
   return stats;
 }
 

@@ -1,7 +1,7 @@
 // Limits the memory used by responses: bytes reserved for large reads, plus data that clients have not read yet.
 //
-// A read is admitted if usage is below the limit and the member has enough memory. Otherwise reads wait in arrival
-// order, and the connections of slow readers are closed. A Range that is read in several steps also needs a cursor, and
+// A read is admitted if usage is below the limit and the member has enough memory. Otherwise reads wait in a fair
+// queue, and the connections of slow readers are closed. A Range that is read in several steps also needs a cursor, and
 // the number of cursors is limited. While a Range waits in this queue for a cursor, other reads may overtake it.
 //
 // Threads: event loop only.
@@ -9,7 +9,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 
 #include "base/lifetime.h"
 #include "server/io/io.h"
@@ -47,6 +46,8 @@ class ResponseBudget final : public node::ReadBudget {
  private:
   size_t used_bytes() const { return reserved_bytes_ + server_.stats().unread_bytes; }
   size_t free_bytes() const;
+  size_t waiting() const { return waiting_.size() + waiting_paged_.size(); }
+  node::FairQueue<Waiter>* next_queue(bool with_paged);  // returns null if no such read waits
   void resize(Reservation& reservation, size_t bytes);
   void reject(const Waiter& waiter);
   void schedule_poll();
@@ -59,9 +60,10 @@ class ResponseBudget final : public node::ReadBudget {
   const ConnectionBudget& connections_;
   ResponseLimits limits_;
   size_t reserved_bytes_ = 0;
-  std::multimap<io::Nanos, Waiter> waiting_;  // keyed by the time at which each read first had to wait
+  node::FairQueue<Waiter> waiting_, waiting_paged_;
   Stats counters_;
   io::Nanos last_sweep_ = 0;
+  bool paged_is_next_ = false;  // The two queues take turns.
   bool poll_scheduled_ = false;
   Lifetime lifetime_;  // disables pending callbacks on destruction
 };

@@ -173,6 +173,28 @@ TEST_P(ResponseBudgetTest, TransactionsTakeTurns) {
   EXPECT_EQ(keys, (std::vector<ptrdiff_t>{GetParam().keys, 1}));
 }
 
+TEST_P(ResponseBudgetTest, AListOvertakesTheWaitingListsOfAnotherConnection) {
+  std::vector<std::string> order;
+  const auto list = [&](net::Client& client, const std::string& name) {
+    client.unary("/etcdserverpb.KV/Range", Bytes::take(all_keys()),
+                 [&order, name](const Status& status, const Bytes&) { order.push_back(status.is_ok() ? name : "?"); });
+  };
+  Call& stalled = ask("Range", all_keys(1));
+  Call& heavy = ask("Range", all_keys(1));
+  Call& light = ask("Range", all_keys(1));
+  run([&] {
+    stalled.call = &stalled.client->open("/etcdserverpb.KV/Range", &stalled);
+    stalled.call->send_message(Bytes::take(all_keys()));
+    stalled.call->half_close();
+    stalled.call->pause_input(true);
+  });
+  for (int i = 0; i < 4; ++i) run([&] { list(*heavy.client, "heavy"); }, 50 * io::kMillisecond);
+  run([&] { list(*light.client, "light"); });
+  run([&] { stalled.call->pause_input(false); }, 3 * io::kSecond);
+  EXPECT_EQ(std::ranges::count(order, "heavy"), 4);
+  EXPECT_LE(std::ranges::find(order, "light") - order.begin(), 2);
+}
+
 TEST_P(ResponseBudgetTest, OnlyLargeReadsWait) {
   http(post_range());
   uint64_t fetched = member_->node().stats().cold_reads;

@@ -74,7 +74,7 @@ bool KeyspaceImpl::holds(const Compare& c, const ColdRecords& values, std::vecto
   if (interval.kind == Interval::Kind::kOne) {
     SlotId id = find(c.key);
     if (id != kNoSlot) test(id);
-  } else if (running_) {
+  } else if (running_.active) {
     for_each_key(interval, [&](SlotId id, bool) {
       test(id);
       return true;
@@ -218,6 +218,7 @@ void KeyspaceImpl::write(Txn& txn, SlotId id, bool fresh, const KeyRecord& recor
   if (txn.out.events_omitted) note_omitted(txn.out, record.key);
   Event unwanted;
   Event& event = txn.out.events_omitted ? unwanted : txn.out.events.emplace_back();
+  const uint64_t bytes_before = bytes_logical_;
   const bool was_live = !fresh && !slot.tombstone();
   const bool watched = was_live && cache_budget_.previous_in_use(revision_);
   if (!fresh) {
@@ -258,6 +259,7 @@ void KeyspaceImpl::write(Txn& txn, SlotId id, bool fresh, const KeyRecord& recor
   }
   set_place(slot, place);
   bytes_logical_ += logical_size(slot);
+  if (!usages_.empty()) report_usage(slot, bytes_before, (record.tombstone() ? 0 : 1) - (was_live ? 1 : 0));
   if (!was_live || record.tombstone()) {
     const KeyTree::Location& location = tree_.locate(record.key);
     CHECK(location.id == id, "a live key is missing from the index");
@@ -318,10 +320,10 @@ void KeyspaceImpl::remove(Txn& txn, SlotId id) {
   if (slots_[id].limited) limit_history(slots_[id], 0);
 }
 
-// At most about `keys` keys; false when there are more, and running_next_ says where.
+// At most about `keys` keys; false when there are more, and running_.next says where.
 bool KeyspaceImpl::run_delete(Txn& txn, const DeleteRangeRequest& r, size_t keys, DeleteRangeResult& out) {
   Interval interval(r.key, r.range_end);
-  if (running_) interval.from = running_next_;
+  if (running_.active) interval.from = running_.next;
   std::vector<SlotId>& ids = scratch_;
   ids.clear();
   bool whole = true;
@@ -342,8 +344,8 @@ bool KeyspaceImpl::run_delete(Txn& txn, const DeleteRangeRequest& r, size_t keys
   }
   CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
   if (!whole) {
-    running_next_ = slots_.key(ids.back()).to_string();
-    running_next_.push_back('\0');
+    running_.next = slots_.key(ids.back()).to_string();
+    running_.next.push_back('\0');
   }
   out.deleted += static_cast<int64_t>(ids.size());
   out.revision = txn.changed() ? txn.main : revision_;
@@ -503,23 +505,23 @@ Status KeyspaceImpl::run_grant(const LeaseGrantRequest& r, Index applied) {
 Status KeyspaceImpl::start_revoke(const LeaseRevokeRequest& r) {
   auto it = leases_.find(r.id);
   if (it == leases_.end()) return err_lease_not_found();
-  running_slots_.clear();
-  running_slots_.reserve(it->second.keys);
-  for (SlotId id = it->second.first; id != kNoSlot; id = slots_.next_of_lease(id)) running_slots_.push_back(id);
+  running_.slots.clear();
+  running_.slots.reserve(it->second.keys);
+  for (SlotId id = it->second.first; id != kNoSlot; id = slots_.next_of_lease(id)) running_.slots.push_back(id);
   KeyBuffer buffer;
-  std::sort(running_slots_.begin(), running_slots_.end(),
+  std::sort(running_.slots.begin(), running_.slots.end(),
             [&](SlotId a, SlotId b) { return slots_.key(a).compare(slots_.key(b).join(buffer)) > 0; });
   return {};
 }
 
 bool KeyspaceImpl::run_revoke(Txn& txn, const LeaseRevokeRequest& r, size_t keys, LeaseRevokeResult& out) {
-  for (; keys > 0 && !running_slots_.empty(); --keys) {
-    remove(txn, running_slots_.back());  // detaches
-    running_slots_.pop_back();
+  for (; keys > 0 && !running_.slots.empty(); --keys) {
+    remove(txn, running_.slots.back());  // detaches
+    running_.slots.pop_back();
   }
   out.deleted = txn.sub;
-  if (!running_slots_.empty()) return false;
-  running_slots_ = std::vector<SlotId>();
+  if (!running_.slots.empty()) return false;
+  running_.slots = std::vector<SlotId>();
   leases_.erase(r.id);
   side_.erase(SideKind::kLease, lease_record_id(r.id));
   chain_ = mix(chain_, ~static_cast<uint64_t>(r.id));
@@ -540,27 +542,27 @@ void KeyspaceImpl::run_lease_checkpoint(const LeaseCheckpointRequest& r, Index a
 
 bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdRecords& values, size_t keys,
                               ApplyResult& out) {
-  if (!running_) {
+  if (!running_.active) {
     CHECK(applied > applied_, "entries must be applied once and in order");
     CHECK(revision_ < kRevisionMax, "the revision exceeds the largest that the key index can store");
     applied_ = applied;
     out.status = {};
     out.events.clear();
     out.events_omitted = false;
-    running_sub_ = 0;
+    running_.sub = 0;
     deferred_.entry_bytes = 0;
     deferred_.event_keys.clear();
   }
   CHECK(applied == applied_, "the previous entry is only partly applied");
-  Txn txn{values, out, revision_ + 1, running_sub_};
+  Txn txn{values, out, revision_ + 1, running_.sub};
   bool done = true;
   if (const auto* put = std::get_if<PutRequest>(&command)) {
     auto& reply = out.reply.emplace<PutResult>();
     out.status = check_put(*put);
     if (out.status.is_ok()) run_put(txn, *put, reply);
   } else if (const auto* del = std::get_if<DeleteRangeRequest>(&command)) {
-    if (!running_) ++counters_.deletes_total;
-    auto& reply = running_ ? std::get<DeleteRangeResult>(out.reply) : out.reply.emplace<DeleteRangeResult>();
+    if (!running_.active) ++counters_.deletes_total;
+    auto& reply = running_.active ? std::get<DeleteRangeResult>(out.reply) : out.reply.emplace<DeleteRangeResult>();
     done = run_delete(txn, *del, keys, reply);
   } else if (const auto* request = std::get_if<TxnRequest>(&command)) {
     apply_txn(txn, *request, out);
@@ -572,15 +574,15 @@ bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdR
     out.status = run_grant(*grant, applied);
     reply = {grant->id, std::max<int64_t>(1, grant->ttl)};
   } else if (const auto* revoke = std::get_if<LeaseRevokeRequest>(&command)) {
-    if (!running_) out.status = start_revoke(*revoke);
+    if (!running_.active) out.status = start_revoke(*revoke);
     auto& reply = out.reply.emplace<LeaseRevokeResult>();
     if (out.status.is_ok()) done = run_revoke(txn, *revoke, keys, reply);
   } else if (const auto* checkpoint = std::get_if<LeaseCheckpointRequest>(&command)) {
     out.reply.emplace<LeaseCheckpointResult>();
     run_lease_checkpoint(*checkpoint, applied);
   }
-  running_ = !done;
-  running_sub_ = txn.sub;
+  running_.active = !done;
+  running_.sub = txn.sub;
   if (!done) return false;
   if (!out.status.is_ok()) out.reply.emplace<std::monostate>();
   if (txn.changed()) revision_ = txn.main;

@@ -4,6 +4,7 @@
 //   bytes     varint length, bytes
 //   lists     varint count, elements; an operation of a txn is u8 kind (0 = empty, 8 = range, else as a command)
 #include "base/codec.h"
+#include "server/mvcc/first_key.h"
 #include "server/mvcc/types.h"
 
 namespace fairlead::mvcc {
@@ -275,6 +276,20 @@ Result<Command> decode_command(std::string_view in) {
   Result<Command> command = decode_kind(decoder, kind);
   if (!decoder.whole()) return data_loss("command: malformed");
   return command;
+}
+
+std::string_view first_key(std::string_view command) {
+  Reader in(command);
+  const auto kind = in.fixed<uint8_t>();
+  if (kind == kPut || kind == kDeleteRange) {
+    (void)in.fixed<uint8_t>();  // flags
+  } else if (kind == kTxn && in.varint() > 0) {
+    (void)in.varint();  // result
+    (void)in.varint();  // target
+  } else {
+    return {};
+  }
+  return in.lengthed();
 }
 
 }  // namespace fairlead::mvcc

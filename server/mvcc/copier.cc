@@ -9,9 +9,9 @@
 namespace fairlead::mvcc {
 
 Copier::Copier(Keyspace& keyspace, Index entry) : impl_(keyspace.impl_.get()), entry_(entry) {
-  CHECK(!impl_->running_ && entry > impl_->applied_, "entries must be applied once and in order");
+  CHECK(!impl_->running_.active && entry > impl_->applied_, "entries must be applied once and in order");
   impl_->applied_ = entry;
-  impl_->running_ = true;
+  impl_->running_.active = true;
 }
 
 bool Copier::write_revision(std::span<const KeyRecord>& records, size_t keys_max, ApplyResult& out) {
@@ -87,6 +87,6 @@ void Copier::set_limit(std::string_view key, std::optional<HistoryLimit> limit) 
   impl.side_.set(SideKind::kHistoryLimit, key, encode_history_limit(next), next_position());
 }
 
-void Copier::finish() { impl_->running_ = false; }
+void Copier::finish() { impl_->running_.active = false; }
 
 }  // namespace fairlead::mvcc

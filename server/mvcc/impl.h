@@ -96,7 +96,7 @@ class KeyspaceImpl {
   Place memory_place(Position position) const;
   std::optional<Position> position_at(const Slot& slot, int64_t revision) const;  // not a tombstone
   uint64_t logical_size_at(const Slot& slot, Position position) const;
-  SlotId find(std::string_view key) const;
+  SlotId find(std::string_view key, bool prefetch_record = false) const;
   // visit(slot, live) for every key, dead ones too, until it returns false. True when it saw all.
   template <typename Visit>
   bool for_each_key(const Interval& interval, Visit&& visit) const;
@@ -117,6 +117,9 @@ class KeyspaceImpl {
   uint64_t state_hash() const;
   KeyspaceStats stats() const;
   uint64_t bytes_logical() const { return bytes_logical_; }
+  void count_usage(PrefixUsage& usage, size_t keys_max) const;
+  // Call this after a key's share of bytes_logical_ has changed. `keys` is the change in the number of live keys.
+  void report_usage(const Slot& slot, uint64_t bytes_logical_before, int keys);
 
   struct Lease {
     int64_t ttl = 0;
@@ -196,7 +199,7 @@ class KeyspaceImpl {
 
   // read.cc
   // What a reader takes for newest: not the half of an entry that is being applied.
-  int64_t newest_revision() const { return running_ ? revision_ : kNewest; }
+  int64_t newest_revision() const { return running_.active ? revision_ : kNewest; }
   std::optional<KeyValue> value_at(const Slot& slot, int64_t revision, bool value_wanted, const ColdRecords& values,
                                    std::vector<Position>& missing) const;
   bool newest_record(const Slot& slot, const ColdRecords& values, KeyRecord& record, const Bytes** hold) const;
@@ -288,13 +291,16 @@ class KeyspaceImpl {
   uint64_t bytes_placed_ = 0;         // logical size of newest records in memory
   bool versions_in_records_ = false;  // some key had more versions than a slot counts: puts may need its record
   mutable KeyspaceStats counters_;    // only its *_total
+  std::vector<PrefixUsage*> usages_;
   std::vector<SlotId> scratch_;
 
   // an entry that is applied in steps
-  bool running_ = false;
-  uint32_t running_sub_ = 0;
-  std::string running_next_;           // DeleteRange: where to go on
-  std::vector<SlotId> running_slots_;  // revoke: the keys not yet deleted, in descending order
+  struct Running {
+    bool active = false;
+    uint32_t sub = 0;
+    std::string next;           // DeleteRange: where to continue
+    std::vector<SlotId> slots;  // revoke: the keys not yet deleted, in descending order
+  } running_;
 };
 
 template <typename Visit>

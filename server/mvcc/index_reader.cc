@@ -33,6 +33,10 @@ void IndexReader::scan(std::string_view key, std::string_view range_end, int64_t
   });
 }
 
+void IndexReader::prefetch(std::span<const std::string_view> keys) const {
+  impl_.lookups_.prefetch(keys, impl_.history_);
+}
+
 uint64_t IndexReader::history_bytes(std::string_view key) const {
   const SlotId id = impl_.find(key);
   if (id == kNoSlot) return 0;

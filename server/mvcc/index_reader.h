@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,8 @@ class IndexReader {
   // Returns the newest readable versions below the revision `before`, newest first.
   std::vector<Version> history(std::string_view key, int64_t before, size_t limit) const;
   std::vector<int64_t> lease_ids(int64_t from, size_t limit) const;
+  // Announces that these keys are about to be written. This only warms the processor's cache.
+  void prefetch(std::span<const std::string_view> keys) const;
 
  private:
   const KeyspaceImpl& impl_;

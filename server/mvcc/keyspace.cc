@@ -27,7 +27,7 @@ bool Keyspace::apply_some(const Command& command, Index applied, const ColdRecor
   return impl_->apply_some(command, applied, values, std::max<size_t>(1, keys), out);
 }
 void Keyspace::skip_revision() { ++impl_->revision_; }
-bool Keyspace::applying() const { return impl_->running_; }
+bool Keyspace::applying() const { return impl_->running_.active; }
 std::optional<KeyRecord> Keyspace::event_prev(const Event& event) const {
   impl_->cache_budget_.on_previous_read(impl_->revision_);
   if (!event.prev_place) return std::nullopt;
@@ -121,6 +121,10 @@ Keyspace Keyspace::unload() {
 
 uint64_t Keyspace::state_hash() const { return impl_->state_hash(); }
 uint64_t Keyspace::bytes_logical() const { return impl_->bytes_logical(); }
+void Keyspace::track_usage(std::vector<PrefixUsage*> usages) { impl_->usages_ = std::move(usages); }
+void Keyspace::count_usage(PrefixUsage& usage, size_t keys) const {
+  impl_->count_usage(usage, std::max<size_t>(1, keys));
+}
 KeyspaceStats Keyspace::stats() const { return unloaded_stats_ ? *unloaded_stats_ : impl_->stats(); }
 
 std::optional<Keyspace::LeaseInfo> Keyspace::lease(int64_t id) const {

@@ -70,6 +70,7 @@ struct KeyspaceStats {
 
 class BulkLoader;
 class HistoryLimits;
+class PrefixUsage;
 class RangeCursor;
 class KeyspaceImpl;
 
@@ -162,6 +163,11 @@ class Keyspace {
   uint64_t state_hash() const;
   KeyspaceStats stats() const;
   uint64_t bytes_logical() const;  // of stats(), at no cost
+
+  // Reports all later changes to these counters, in place of earlier ones. They must stay alive until then.
+  void track_usage(std::vector<PrefixUsage*> usages);
+  // Adds about `keys` further keys to a tracked counter. Call it until the counter is complete.
+  void count_usage(PrefixUsage& usage, size_t keys) const;
 
   // ---- Leases (replicated part) ----
   struct LeaseInfo {

@@ -1,4 +1,5 @@
 #include "server/mvcc/keyspace.h"
+#include "server/mvcc/first_key.h"
 
 #include <algorithm>
 
@@ -90,7 +91,9 @@ TEST(Range, CountIgnoresLimitAndMoreSaysWhatWasCut) {
 
 TEST(Keys, PackingReturnsTheHolesOfDeletedKeys) {
   constexpr size_t kKeys = 40'000, kKeptEvery = 100;
-  const auto name = [](size_t i) { return (i % kKeptEvery == 0 ? "keep/" : "drop/") + std::to_string(i * 7919) + std::string(200, 'k'); };
+  const auto name = [](size_t i) {
+    return (i % kKeptEvery == 0 ? "keep/" : "drop/") + std::to_string(i * 7919) + std::string(200, 'k');
+  };
   Store s;
   for (size_t i = 0; i < kKeys; ++i) s.apply(put(name(i), "v"));
   const uint64_t full = s.keyspace.stats().bytes_keys;
@@ -816,6 +819,9 @@ TEST(Command, EveryKindSurvivesItsEncodingAndDamageIsRefused) {
       EXPECT_FALSE(decode_command(std::string_view(bytes).substr(0, n)).is_ok());
     EXPECT_FALSE(decode_command(bytes + "x").is_ok());
   }
+  std::string first_keys;
+  for (const Command& command : commands) first_keys += first_key(encode_command(command));
+  EXPECT_EQ(first_keys, "kax");
   EXPECT_FALSE(decode_command("").is_ok());
   EXPECT_FALSE(decode_command("\x63").is_ok());
   std::string deep;

@@ -13,16 +13,46 @@ LookupCache::Bucket& LookupCache::bucket(uint64_t hash) const {
   return (*pages_[index / kPageBuckets])[index % kPageBuckets];
 }
 
-SlotId LookupCache::find(std::string_view key) const {
+SlotId LookupCache::find(std::string_view key, const Chunks* records) const {
+  constexpr size_t kRecordHeadBytes = 64;  // covers the record's header, and its offset in the first cache line
   if (pages_.empty() || key.empty()) return kNoSlot;  // free slots have the empty key
   const uint64_t hash = std::hash<std::string_view>()(key);
   for (const uint32_t entry : bucket(hash)) {
     const SlotId id = entry ^ static_cast<uint32_t>(hash);
     if (id >= slots_->end()) continue;
     slots_->prefetch(id);
-    if (slots_->key(id).compare(key) == 0) return id;
+    const Slot& slot = (*slots_)[id];
+    if (records && slot.place) records->prefetch(slot.place, kRecordHeadBytes + key.size() + slot.value_size);
+    if (slots_->key(slot).compare(key) == 0) return id;
   }
   return kNoSlot;
+}
+
+// Each pass reads what the previous one has requested.
+void LookupCache::prefetch(std::span<const std::string_view> keys, const HistoryPool& history) const {
+  constexpr size_t kKeysMax = 32;
+  if (pages_.empty()) return;
+  const size_t count = std::min(keys.size(), kKeysMax);
+  std::array<uint64_t, kKeysMax> hashes{};
+  for (size_t i = 0; i < count; ++i) {
+    hashes[i] = std::hash<std::string_view>()(keys[i]);
+    __builtin_prefetch(&bucket(hashes[i]));
+  }
+  std::array<SlotId, kKeysMax> ids{};
+  size_t found = 0;
+  for (size_t i = 0; i < count; ++i) {
+    for (const uint32_t entry : bucket(hashes[i])) {
+      const SlotId id = entry ^ static_cast<uint32_t>(hashes[i]);
+      if (id >= slots_->end()) continue;
+      slots_->prefetch(ids[found++] = id);
+      break;
+    }
+  }
+  for (size_t i = 0; i < found; ++i) {
+    const Slot& slot = (*slots_)[ids[i]];
+    __builtin_prefetch(slots_->key(slot).prefix.data());
+    if (slot.history_count > 0) __builtin_prefetch(history.at(slot.history) + slot.history_count - 1);
+  }
 }
 
 void LookupCache::insert(uint64_t hash, SlotId id) {

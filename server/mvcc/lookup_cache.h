@@ -6,9 +6,11 @@
 
 #include <array>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <vector>
 
+#include "server/mvcc/chunks.h"
 #include "server/mvcc/pools.h"
 #include "server/mvcc/slots.h"
 
@@ -18,7 +20,10 @@ class LookupCache {
  public:
   explicit LookupCache(const SlotTable* slots) : slots_(slots) {}
 
-  SlotId find(std::string_view key) const;  // kNoSlot if the key is not cached
+  // Returns kNoSlot if the key is not cached. With `records`, the key's newest record starts loading meanwhile.
+  SlotId find(std::string_view key, const Chunks* records = nullptr) const;
+  // Loads what find() and an update need for these keys into the processor's cache, so that the cache misses overlap.
+  void prefetch(std::span<const std::string_view> keys, const HistoryPool& history) const;
   void add(std::string_view key, SlotId id);
   // After a start or growth, adds the next few keys in slot order, which is far cheaper than a tree search for each.
   void refill_some();

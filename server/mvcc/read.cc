@@ -10,8 +10,8 @@ constexpr size_t kKeyBlock = 8 << 10;
 bool never(uint32_t, int64_t) { return false; }
 }  // namespace
 
-SlotId KeyspaceImpl::find(std::string_view key) const {
-  SlotId id = lookups_.find(key);
+SlotId KeyspaceImpl::find(std::string_view key, bool prefetch_record) const {
+  SlotId id = lookups_.find(key, prefetch_record ? &chunks_ : nullptr);
   if (id != kNoSlot) return id;
   id = tree_.locate(key).id;
   if (id == kNoSlot) return id;
@@ -184,9 +184,7 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
                                 size_t bytes_max, Reading& reading) const {
   Collected result;
   if (interval.kind == Interval::Kind::kOne) {
-    SlotId id = find(interval.from);
-    if (id != kNoSlot && reading.values_wanted && slots_[id].place)
-      chunks_.prefetch(slots_[id].place, logical_size(slots_[id]));
+    SlotId id = find(interval.from, reading.values_wanted);
     result.keys = id != kNoSlot && keys_max > 0 && read_key(id, revision, reading);
     return result;
   }
@@ -223,7 +221,7 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
 }
 
 uint64_t KeyspaceImpl::count_newest(const Interval& interval) const {
-  if (running_ && revision_ < tree_.newest()) return count_at(interval, revision_);
+  if (running_.active && revision_ < tree_.newest()) return count_at(interval, revision_);
   if (interval.kind == Interval::Kind::kOne) {
     SlotId id = find(interval.from);
     return id != kNoSlot && !slots_[id].tombstone();

@@ -1,9 +1,11 @@
 // Compaction, cache, checkpoint, hash: what is done beside applying, in bounded pieces.
 #include <algorithm>
+#include <utility>
 
 #include "base/codec.h"
 #include "server/mvcc/impl.h"
 #include "server/mvcc/mix.h"
+#include "server/mvcc/prefix_usage.h"
 
 namespace fairlead::mvcc {
 namespace {
@@ -71,11 +73,16 @@ KeyspaceImpl::Dropped KeyspaceImpl::drop_older(SlotId id, int64_t target, size_t
   const OlderRevision* older = slot.history_count ? history_.at(slot.history) : nullptr;
   uint32_t i = dropped_of(id);
   size_t revisions = 0;
+  const uint64_t bytes_before = bytes_logical_;
+  const auto report = [&] {
+    if (!usages_.empty() && revisions > 0) report_usage(slot, bytes_before, 0);
+  };
   for (; i < slot.history_count; ++i, ++revisions) {
     int64_t next = i + 1 < slot.history_count ? older[i + 1].main() : slot.main();
     if (!dies(older[i].main(), older[i].tombstone(), next, target)) break;
     if (revisions == revisions_max) {
       dropped_[id] = i;
+      report();
       return {false, revisions, revisions};
     }
     bytes_logical_ -= size_of_class(older[i].size_class());
@@ -83,6 +90,7 @@ KeyspaceImpl::Dropped KeyspaceImpl::drop_older(SlotId id, int64_t target, size_t
     --history_revisions_;
     bury(older[i].position());
   }
+  report();
   if (i > revisions) dropped_.erase(id);
   if (i == 0) return {};
   history_.shrink(slot.history, slot.history_count, slot.history_count - i, older + i);
@@ -113,6 +121,7 @@ void KeyspaceImpl::erase_key(SlotId id) {
   CHECK(slot.history_count == 0, "a compacted tombstone still has older revisions");
   died(slot.position());
   bytes_logical_ -= logical_size(slot);
+  if (!usages_.empty()) report_usage(slot, bytes_logical_ + logical_size(slot), 0);
   drop_place(slot);
   KeyTree::Path path;
   KeyBuffer buffer;
@@ -123,7 +132,7 @@ void KeyspaceImpl::erase_key(SlotId id) {
 
 // `keys` also limits the revisions dropped: one key may have any number of them.
 bool KeyspaceImpl::compact_slice(size_t keys) {
-  if (running_ || deferred_.frozen_revision != 0 || !compaction_pending()) return false;
+  if (running_.active || deferred_.frozen_revision != 0 || !compaction_pending()) return false;
   const size_t budget = std::max<size_t>(1, keys);
   compaction_.find_keys(compact_target(), budget);
   for (size_t work = 0; work < budget && compaction_.queued(0) != kNoSlot;) {
@@ -137,7 +146,7 @@ bool KeyspaceImpl::compact_slice(size_t keys) {
 
 // What puts have added since the last call comes on top of `revisions`, so that trimming keeps up with any load.
 bool KeyspaceImpl::trim_histories(size_t revisions) {
-  if (running_ || limits_.size() == 0) return false;
+  if (running_.active || limits_.size() == 0) return false;
   const int64_t lowest_pin = pins_.revisions.empty() ? kNewest : *pins_.revisions.begin();
   size_t budget = std::max<size_t>(1, revisions) + std::exchange(floors_raised_, 0);
   while (const std::optional<HistoryLimits::Trim> trim = limits_.next_trim(lowest_pin)) {
@@ -159,8 +168,9 @@ bool KeyspaceImpl::pack_keys(size_t keys) {
   constexpr size_t kHoleBytesMin = 1 << 20, kHoleShare = 16;
   const KeyStore& store = slots_.keys();
   packing_.holes_left = std::min(packing_.holes_left, store.hole_bytes());
-  if (!packing_.from && store.hole_bytes() < packing_.holes_left + kHoleBytesMin + store.bytes() / kHoleShare) return false;
-  if (running_ || deferred_.frozen_revision != 0 || compaction_pending()) return false;
+  if (!packing_.from && store.hole_bytes() < packing_.holes_left + kHoleBytesMin + store.bytes() / kHoleShare)
+    return false;
+  if (running_.active || deferred_.frozen_revision != 0 || compaction_pending()) return false;
   const std::string from = std::exchange(packing_.from, std::nullopt).value_or("");
   StoredKey previous;
   size_t work = 0;
@@ -179,7 +189,7 @@ bool KeyspaceImpl::pack_keys(size_t keys) {
 // ---- Cache ----
 
 bool KeyspaceImpl::trim_cache(size_t chunks) {
-  if (running_) return false;
+  if (running_.active) return false;
   size_t budget = cache_budget_.bytes(options_.cache_bytes_max);
   for (; chunks > 0 && chunks_.cache_bytes() > budget; --chunks) {
     bool keep_all = bytes_placed_ + 2 * Chunks::kChunkSize <= budget / kLiveShareDenominator * kLiveShareNumerator;
@@ -217,7 +227,7 @@ void KeyspaceImpl::cache(Position position, const ColdRecords::Entry& entry) {
 
 FrozenTail KeyspaceImpl::freeze() {
   CHECK(!checkpoint_open_, "a checkpoint is already in progress");
-  CHECK(!running_, "cannot checkpoint a partly applied entry");
+  CHECK(!running_.active, "cannot checkpoint a partly applied entry");
   checkpoint_open_ = true;
   FrozenTail out;
   out.revision = revision_;
@@ -279,7 +289,7 @@ void KeyspaceImpl::thaw(FrozenTail tail) {
 // ---- Hash and numbers ----
 
 uint64_t KeyspaceImpl::state_hash() const {
-  CHECK(!running_, "cannot hash a partly applied entry");
+  CHECK(!running_.active, "cannot hash a partly applied entry");
   uint64_t h =
       mix(mix(mix(side_.hash(), static_cast<uint64_t>(revision_)), static_cast<uint64_t>(compact_revision_)), chain_);
   auto add_revision = [&h](Position position, bool tombstone) {
@@ -321,12 +331,43 @@ KeyspaceStats KeyspaceImpl::stats() const {
   s.bytes_tail = chunks_.tail_used_bytes() + deferred_.bytes + side_.changed_bytes();
   s.bytes_cached = chunks_.tail_bytes() + chunks_.cache_bytes();
   s.bytes_index = slots_.bytes() + tree_.bytes() + lookups_.bytes_max() + history_.bytes();
+  for (const PrefixUsage* usage : usages_) s.bytes_index += usage->memory_bytes();
   s.bytes_history = history_.bytes();
   s.bytes_keys = slots_.keys().bytes() + slots_.keys().hole_bytes();
   s.leases = leases_.size();
   s.keys_limited = limits_.size();
   s.deaths_unwritten = dead_keys_.size() + side_.deaths_unwritten();
   return s;
+}
+
+void KeyspaceImpl::count_usage(PrefixUsage& usage, size_t keys_max) const {
+  constexpr size_t kRevisionsPerKey = 32;  // Summing this many revisions costs about as much as reading a key.
+  if (!usage.next_key_) return;
+  const std::string from = *std::exchange(usage.next_key_, std::nullopt);
+  KeyBuffer buffer;
+  size_t work = 0;
+  for_each_key(Interval(from, std::string_view("\0", 1)), [&](SlotId id, bool live) {
+    const Slot& slot = slots_[id];
+    const std::string_view key = slots_.key(slot).join(buffer);
+    if (work >= keys_max) {
+      usage.next_key_ = key;
+      return false;
+    }
+    uint64_t bytes = key.size() + slot.value_size + kRevisionOverhead;
+    if (slot.history_count > 0)
+      for (uint32_t i = dropped_of(id); i < slot.history_count; ++i)
+        bytes += size_of_class(history_.at(slot.history)[i].size_class());
+    usage.add(key, static_cast<int64_t>(bytes), live ? 1 : 0);
+    work += 1 + slot.history_count / kRevisionsPerKey;
+    return true;
+  });
+}
+
+void KeyspaceImpl::report_usage(const Slot& slot, uint64_t bytes_logical_before, int keys) {
+  KeyBuffer buffer;
+  const std::string_view key = slots_.key(slot).join(buffer);
+  for (PrefixUsage* usage : usages_)
+    usage->on_change(key, static_cast<int64_t>(bytes_logical_ - bytes_logical_before), keys);
 }
 
 }  // namespace fairlead::mvcc

@@ -47,7 +47,7 @@ void WatchHub::close_stream(StreamId id) {
   CHECK(it != impl_->streams.end(), "watch stream closed twice");
   Stream& s = *it->second;
   for (auto& [watch_id, w] : s.watchers) impl_->unregister(*w);
-  impl_->pending_events -= s.out.events.size();
+  impl_->pending_events -= s.pending_events;
   impl_->dirty.erase(std::remove(impl_->dirty.begin(), impl_->dirty.end(), &s), impl_->dirty.end());
   impl_->progress_waiting.erase(id);
   impl_->streams.erase(it);
@@ -197,27 +197,30 @@ bool WatchHub::backlog_full() const { return impl_->backlog_full(); }
 
 // ---- Live ----
 
-void WatchHub::Impl::offer_event(const Event& event) {
+// The only event of a revision is queued at once, which saves a second pass over the watchers.
+void WatchHub::Impl::offer_event(const Event& event, bool is_only_event) {
   Encoded encoded{event.record, std::nullopt, {}, {}};
+  const int64_t revision = event.record.position.main;
   bool cold_prev = false, prev_known = false;
   live.match(event.record.key, [&](Watcher* w) {
     if (w->blocked || !wants(*w, event.record)) return;
-    if (!w->listed) {
-      w->listed = true;
-      touched.push_back(w);
-    }
     if (w->prev_kv && event.has_prev && !prev_known) {
       prev_known = true;
       encoded.prev = keyspace->event_prev(event);
       cold_prev = !encoded.prev;
     }
     // A stream that is full, or a previous value that is not in memory: the watcher continues from history, with the
-    // whole of this revision.
-    if (!has_capacity(*w->stream) || live_memory > event_bytes_max || (w->prev_kv && cold_prev)) {
-      w->blocked = true;
-      return;
+    // whole of this revision. A stream that had room for one of its watchers takes the revision for all of them.
+    const bool has_room = has_capacity(*w->stream) || (is_only_event && w->stream->admitted_revision == revision);
+    w->blocked = !has_room || live_memory > event_bytes_max || (w->prev_kv && cold_prev);
+    if ((w->blocked || !is_only_event) && !std::exchange(w->listed, true)) touched.push_back(w);
+    if (w->blocked) return;
+    if (is_only_event) {
+      w->stream->admitted_revision = revision;
+      send_event(*w, encoded.get(w->prev_kv));
+    } else {
+      w->complete.push_back(encoded.get(w->prev_kv));
     }
-    w->complete.push_back(encoded.get(w->prev_kv));
     live_memory += encoded.take_memory();
   });
 }
@@ -226,7 +229,7 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
   touched.clear();
   if (dirty.empty()) live_memory = 0;
   if (result.events_omitted) demote_affected(result);
-  for (const Event& event : result.events) offer_event(event);
+  for (const Event& event : result.events) offer_event(event, result.events.size() == 1);
   for (Watcher* w : touched) {
     w->listed = false;
     if (w->blocked) {
@@ -407,7 +410,7 @@ std::vector<WatchBatch> WatchHub::take() {
   out.reserve(impl_->dirty.size());
   for (Stream* s : impl_->dirty) {
     s->dirty = false;
-    impl_->pending_events -= s->out.events.size();
+    impl_->pending_events -= std::exchange(s->pending_events, 0);
     s->expected_messages = std::min(s->out.messages.size(), kExpectedMessagesMax);
     out.push_back(std::move(s->out));
     s->out = {};

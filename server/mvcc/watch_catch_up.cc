@@ -232,14 +232,25 @@ std::vector<HistoryRead> WatchHub::Impl::catch_up(size_t records) {
   step_fan_out(limits.fan_out_step);
   Position memory_from = keyspace->history_in_memory_from();
   std::vector<Watcher*> keys, ranges, behind, lost;
-  for (const auto& [sequence, w] : runnable) {
+  // Serving the oldest cursors first lets watchers share scans, but new ones could then starve the others. So every
+  // second step belongs to the next watcher in turn, and to those that are not behind it.
+  const bool in_turn = ++catch_up_steps % 2 == 0;
+  auto next = in_turn ? runnable.upper_bound(last_in_turn) : runnable.begin();
+  const Watcher* first = nullptr;
+  for (size_t unseen = runnable.size(); unseen > 0; --unseen, ++next) {
+    if (next == runnable.end()) next = runnable.begin();
+    Watcher* w = next->second;
     if (keys.size() + ranges.size() + behind.size() + lost.size() >= limits.riders_per_step_max) break;
     if (!has_capacity(*w->stream)) continue;
+    if (in_turn && !first) {
+      first = w;
+      last_in_turn = w->sequence;
+    }
     if (compacted_at(*w) != 0) {
       lost.push_back(w);
     } else if (w->one_key) {
       keys.push_back(w);
-    } else {
+    } else if (!first || first->one_key || w->cursor >= first->cursor) {
       (w->cursor >= memory_from ? ranges : behind).push_back(w);
     }
   }

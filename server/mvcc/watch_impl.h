@@ -74,6 +74,8 @@ struct WatchHub::Impl {
   WatchMatcher<Watcher> live;             // synced watchers, which receive events as entries are applied
   WatchFanOut<Watcher> fan_out;           // synced watchers of heavily watched ranges (see Fan-out below)
   std::map<uint64_t, Watcher*> runnable;  // unsynced watchers that can make progress, in creation order
+  uint64_t last_in_turn = 0;              // sequence of the runnable watcher that had the last turn
+  uint64_t catch_up_steps = 0;
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;       // to be returned by the next catch_up
   std::vector<Stream*> dirty;           // streams with pending output
@@ -119,8 +121,23 @@ struct WatchHub::Impl {
     m.events_end = s.out.events.size();
     events_total += w.complete.size();
     pending_events += w.complete.size();
+    s.pending_events += w.complete.size();
     clear_events(w.complete);
     w.complete_bytes = 0;
+    w.sent_since_tick = true;
+  }
+  void send_event(Watcher& w, const Bytes& event) {
+    Stream& s = *w.stream;
+    WatchMessage& m = message(s, w.id, keyspace->revision());
+    m.may_split = w.fragment;
+    s.out.bytes += event.size();
+    // Consecutive messages of a stream share one reference, which saves two atomic operations for each.
+    if (s.out.events.empty() || s.out.events.back().data() != event.data()) s.out.events.push_back(event);
+    m.events_end = s.out.events.size();
+    m.events_begin = m.events_end - 1;
+    ++events_total;
+    ++pending_events;
+    ++s.pending_events;
     w.sent_since_tick = true;
   }
   bool has_capacity(const Stream& s) const { return s.ready && s.out.bytes < limits.stream_bytes_max; }
@@ -204,7 +221,7 @@ struct WatchHub::Impl {
     clear_events(w.partial);
   }
 
-  void offer_event(const Event& event);  // queues the event for the matching synced watchers
+  void offer_event(const Event& event, bool is_only_event);  // queues the event for the matching synced watchers
   void applied(const ApplyResult& result);
   void demote_affected(const ApplyResult& result);  // marks watchers as unsynced if a very large entry affects them
   void spare_cursors(int64_t compacted_before);

@@ -5,6 +5,7 @@
 // it, so a key visits only ranges that can hold it.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -43,14 +44,22 @@ class WatchMatcher {
   template <typename F>
   void match(std::string_view key, F&& f) const {
     if (!exact_.empty()) {
-      if (auto it = exact_.find(key); it != exact_.end()) {
-        for (T* w : it->second) f(w);
-      }
+      if (auto it = exact_.find(key); it != exact_.end()) visit(it->second, f);
     }
     stab(root_.get(), key, f);
   }
 
  private:
+  template <typename F>
+  static void visit(const std::vector<T*>& group, F& f) {
+    constexpr size_t kPrefetchDistance = 8, kLineBytes = 64, kPrefetchBytes = std::min(sizeof(T), 3 * kLineBytes);
+    for (size_t i = 0; i < group.size(); ++i) {
+      for (size_t at = 0; at < kPrefetchBytes && i + kPrefetchDistance < group.size(); at += kLineBytes)
+        __builtin_prefetch(reinterpret_cast<const char*>(group[i + kPrefetchDistance]) + at);
+      f(group[i]);
+    }
+  }
+
   struct Node {
     std::string start, end;
     bool open = false;
@@ -151,7 +160,7 @@ class WatchMatcher {
       stab(n->left.get(), key, f);
       if (key < n->start) return;
       if (n->beyond(key)) {
-        for (T* w : n->group) f(w);
+        visit(n->group, f);
       }
     }
   }

@@ -65,7 +65,9 @@ struct Stream {
   // A full stream still accepts some queued events (see Watcher::group). This counts their bytes, except for the latest
   // revision sent to each watcher.
   size_t excess_bytes = 0;
+  int64_t admitted_revision = 0;  // the last revision whose only event was queued directly
   WatchBatch out;
+  size_t pending_events = 0;     // in the messages of `out`, which may share an element of `out.events`
   size_t expected_messages = 0;  // the initial capacity of `out`, estimated from the previous batch
 };
 

@@ -271,6 +271,17 @@ TEST(Watch, BytesQueuedForAStreamAreBounded) {
   EXPECT_EQ(total, 100u);
 }
 
+TEST(Watch, AStreamWithRoomTakesAnEventForAllOfItsWatchers) {
+  WatchFixture w({}, {.stream_bytes_max = 1});
+  for (int i = 0; i < 3; ++i) w.watch("a");
+  w.take_messages();
+  w.apply(put("a", "1"));
+  EXPECT_EQ(w.hub.stats().pending_events, 3u);
+  EXPECT_EQ(w.hub.stats().cursors, 0u);
+  EXPECT_EQ(w.take_messages(), "0@2 a=1; 1@2 a=1; 2@2 a=1");
+  EXPECT_EQ(w.hub.stats().pending_events, 0u);
+}
+
 // From memory and from storage, for a range and for one key: whole revisions, in messages that clients take.
 TEST(Watch, HistoryComesInMessagesOfLimitedSizeAndWholeRevisions) {
   constexpr size_t kMessageBytes = 1000, kValueBytes = 300;
@@ -321,6 +332,20 @@ TEST(Watch, AStepOfHistoryIsBoundedByItsBytes) {
     }
     EXPECT_EQ(events, 100u);
   }
+}
+
+TEST(Watch, NewWatchersOfOldRevisionsDoNotStarveARecentOne) {
+  WatchFixture w({}, {.scan_bytes = 1000});
+  for (int i = 0; i < 100; ++i) w.apply(put("a", std::string(1000, 'x')));
+  w.apply(put("recent", "1"));
+  w.watch("r", "s", 102);
+  std::string messages;
+  for (int i = 0; i < 2; ++i) {
+    w.watch("a", "b", 2);
+    w.hub.catch_up(1000);
+    messages += w.take_messages();
+  }
+  EXPECT_NE(messages.find("recent"), std::string::npos);
 }
 
 TEST(Watch, HistoryAndPreviousValuesComeFromStorageWhenMemoryIsShort) {

@@ -9,107 +9,13 @@
 #include "server/net/client.h"
 #include "server/net/h2_memory.h"
 #include "server/net/server.h"
+#include "server/net/test_frames.h"
 #include "server/net/test_world.h"
 
 namespace fairlead::net {
 namespace {
 
-using test::frame;
-using test::make_pipe;
-using test::PipeEnd;
-using test::RawPeer;
-using test::TestLoop;
-
-constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-enum : uint8_t {
-  kData = 0,
-  kHeaders = 1,
-  kPriority = 2,
-  kReset = 3,
-  kSettings = 4,
-  kPing = 6,
-  kGoAway = 7,
-  kWindowUpdate = 8,
-  kContinuation = 9
-};
-enum : uint8_t { kEndStream = 1, kAck = 1, kEndHeaders = 4 };
-constexpr uint32_t kEnhanceYourCalm = 11;
-
-std::string number(uint32_t value) {
-  std::string out;
-  for (int shift : {24, 16, 8, 0}) out.push_back(static_cast<char>(value >> shift));
-  return out;
-}
-
-void hpack_string(std::string& out, std::string_view text) {  // no Huffman; 7-bit prefix integer
-  if (text.size() < 127) {
-    out.push_back(static_cast<char>(text.size()));
-  } else {
-    out.push_back(127);
-    size_t rest = text.size() - 127;
-    for (; rest >= 128; rest >>= 7) out.push_back(static_cast<char>(0x80 | (rest & 0x7f)));
-    out.push_back(static_cast<char>(rest));
-  }
-  out.append(text);
-}
-
-std::string hpack(std::initializer_list<std::pair<std::string_view, std::string_view>> fields) {
-  std::string out;
-  for (auto [name, value] : fields) {
-    out.push_back(0);  // literal without indexing, new name
-    hpack_string(out, name);
-    hpack_string(out, value);
-  }
-  return out;
-}
-
-std::string grpc_headers(std::string_view path) {
-  return hpack({{":method", "POST"},
-                {":scheme", "http"},
-                {":path", path},
-                {":authority", "x"},
-                {"content-type", "application/grpc"},
-                {"te", "trailers"}});
-}
-
-std::string message(std::string_view body) {
-  return std::string(1, '\0') + number(static_cast<uint32_t>(body.size())) + std::string(body);
-}
-
-std::string whole_call(uint32_t stream, std::string_view path, std::string_view body = "x") {
-  return frame(kHeaders, kEndHeaders, stream, grpc_headers(path)) + frame(kData, kEndStream, stream, message(body));
-}
-
-const std::string kHello = std::string(kPreface) + frame(kSettings, 0, 0, "");
-
-// The error code of the GOAWAY in what the server sent, or -1.
-int64_t goaway_code(std::string_view received, std::string* text = nullptr) {
-  while (received.size() >= 9) {
-    auto byte = [&](size_t i) { return static_cast<uint8_t>(received[i]); };
-    size_t size = (size_t{byte(0)} << 16) | (size_t{byte(1)} << 8) | byte(2);
-    if (byte(3) == kGoAway && size >= 8) {
-      if (text) *text = std::string(received.substr(17, size - 8));
-      return (int64_t{byte(13)} << 24) | (byte(14) << 16) | (byte(15) << 8) | byte(16);
-    }
-    received.remove_prefix(std::min(received.size(), 9 + size));
-  }
-  return -1;
-}
-
-// The error code of the RST_STREAM for a stream, or -1.
-int64_t reset_code(std::string_view received, uint32_t stream) {
-  auto number_at = [&](size_t at, size_t bytes) {
-    uint32_t out = 0;
-    for (size_t i = 0; i < bytes; ++i) out = out << 8 | static_cast<uint8_t>(received[at + i]);
-    return out;
-  };
-  while (received.size() >= 9) {
-    size_t size = number_at(0, 3);
-    if (received[3] == kReset && number_at(5, 4) == stream && received.size() >= 13) return number_at(9, 4);
-    received.remove_prefix(std::min(received.size(), 9 + size));
-  }
-  return -1;
-}
+using namespace test;
 
 struct BadInput : testing::Test {
   BadInput() {
@@ -425,6 +331,22 @@ TEST_F(BadInput, ResetsOfAnsweredStreamsAreNotLimited) {
   EXPECT_EQ(echoes, 500);
 }
 
+TEST_F(BadInput, AResetOfAStreamThatWasNeverOpenedIsIgnored) {
+  start();
+  const std::string input =
+      kHello + whole_call(1, "/t.S/Echo") + frame(kReset, 0, 3, number(8)) + whole_call(5, "/t.S/Echo");
+  for (size_t split = 1; split < input.size(); ++split) {
+    RawPeer peer(dial());
+    echoes = 0;
+    for (const std::string& part : {input.substr(0, split), input.substr(split)}) {
+      peer.send(part);
+      loop.settle();
+    }
+    EXPECT_EQ(goaway_code(peer.received), -1) << split;
+    EXPECT_EQ(echoes, 2) << split;
+  }
+}
+
 TEST_F(BadInput, ControlFramesTooFast) {
   for (uint8_t type : {kSettings, kPing, kPriority, kData}) {
     start({.control_frames_per_second_max = 10, .control_frames_burst_max = 100, .ping_min_interval = 0});
@@ -618,6 +540,22 @@ TEST_F(BadInput, ReadsLate) {
   EXPECT_EQ(router.find("/t.S/Big")->stats.messages_sent, 100u);
   EXPECT_GT(peer.received.size(), 10'000'000u);
   EXPECT_EQ(server->stats().calls_open, 0u);
+}
+
+TEST_F(BadInput, AnUnreadStreamDoesNotDelayOtherCalls) {
+  router.add_stream("/t.S/Events", MethodKind::kBidi, [](ServerCall& call) {
+    call.send_message(Bytes::take(std::string(3'000'000, 'e')));
+    return std::make_unique<CallHandler>();
+  });
+  start({.connection_queue_bytes_max = 1'000'000});
+  RawPeer peer(dial());
+  peer.send(kHello + frame(kWindowUpdate, 0, 0, number(0x7f000000)) + whole_call(1, "/t.S/Events"));
+  loop.settle();
+  ASSERT_GT(server->stats().queued_bytes, 2'000'000u);
+  peer.send(whole_call(3, "/t.S/Big") + frame(kWindowUpdate, 0, 3, number(1'000'000)));
+  loop.advance(70 * io::kSecond);
+  EXPECT_EQ(router.find("/t.S/Big")->stats.messages_sent, 1u);
+  EXPECT_FALSE(peer.closed);
 }
 
 TEST_F(BadInput, ConnectionsBeyondTheLimit) {

@@ -17,6 +17,7 @@
 #include <initializer_list>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "base/bytes.h"
@@ -72,6 +73,10 @@ struct CallNote {
   io::Nanos dispatched = 0;  // when the request was, and the method was called
   Bytes request;             // of a unary call, while it runs
   uint64_t trace = 0;        // 0: not traced
+  // These are for the audit log.
+  Bytes audited_request;
+  std::string user;
+  int64_t written_revision = 0;  // The handler sets this if the call has created a revision.
 };
 
 class ServerCall {
@@ -96,8 +101,14 @@ class ServerCall {
     send_message(std::span<const Bytes>(parts.begin(), parts.size()));
   }
   void send_message(const Bytes& message) { send_message(std::span<const Bytes>(&message, 1)); }
+  // Queues `count` messages that stand one after another, each behind its header (store_message_header). Call this only
+  // if takes_framed_messages() is true. It costs much less than one send_message() for each small message.
+  virtual bool takes_framed_messages() { return false; }
+  virtual void send_framed_messages(const Bytes& /*messages*/, size_t /*count*/) { CHECK(false, "not supported"); }
   // Ends the call: what is queued is sent first, then the trailers.
   virtual void finish(const Status& status) = 0;
+  // Sets the metadata of the google.rpc.ErrorInfo that finish() sends for a status with a reason. Both are UTF-8.
+  virtual void set_error_metadata(std::string name, std::string value) = 0;
   // The unary answer: one message, then OK.
   virtual void reply(std::span<const Bytes> parts) = 0;
   void reply(std::initializer_list<Bytes> parts) { reply(std::span<const Bytes>(parts.begin(), parts.size())); }

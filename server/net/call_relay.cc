@@ -85,6 +85,13 @@ class CallRelay::Call final : public ServerCall {
         [relay = &relay_, call = end(status, {}), status](auto) { relay->release(*call)->finish(status); });
   }
 
+  void set_error_metadata(std::string name, std::string value) override {
+    if (done_) return;
+    reactor().to_thread([call = remote_, name = std::move(name), value = std::move(value)](auto) {
+      call->set_error_metadata(name, value);
+    });
+  }
+
   // The I/O thread resumes only when the backlog is gone, so the backlog does not grow from one pause to the next.
   void pause_input(bool paused) override {
     paused_ = paused;

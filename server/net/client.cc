@@ -610,7 +610,7 @@ void Client::Impl::keepalive() {
              (options.ping_without_calls || calls_open > 0 || called_since_read)) {
     ping_sent = now;
     (void)(options.ping_with_settings ? nghttp2_submit_settings(h2, NGHTTP2_FLAG_NONE, nullptr, 0)
- : nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, nullptr));
+                                      : nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, nullptr));
     mark_dirty();
   }
 }

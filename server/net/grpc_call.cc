@@ -42,7 +42,8 @@ bool is_grpc_content_type(std::string_view type) {
 }  // namespace
 
 Status err_too_much_input() {
-  return Status(Code::kResourceExhausted, "fairlead: the unfinished requests of this connection do not fit into memory; send fewer at a time");
+  return Status(Code::kResourceExhausted,
+                "fairlead: the unfinished requests of this connection do not fit into memory; send fewer at a time");
 }
 
 CallObserver* GrpcCall::observer() const { return session_->connection().router().observer(); }
@@ -76,6 +77,7 @@ void GrpcCall::release() {
   if (headers_.capacity() > kHeadersKept) headers_ = {};
   route_ = nullptr;
   status_ = Status();
+  error_metadata_.clear();
   drain_mark_ = kDrainMarkDefaultBytes;
   header_bytes_ = 0;
   began_ = -1;
@@ -276,7 +278,8 @@ void GrpcCall::on_data(std::string_view bytes, bool last_frame) {
     held_.append(bytes);
   } else {
     deliver(bytes);
-    if (session_ && !last_frame) consume(bytes.size() - held_.size(), reader_.between_messages() ? 0 : reader_.announced_bytes());
+    if (session_ && !last_frame)
+      consume(bytes.size() - held_.size(), reader_.between_messages() ? 0 : reader_.announced_bytes());
   }
   if (!session_) return;
   account_held(before);
@@ -413,6 +416,19 @@ void GrpcCall::send_message(std::span<const Bytes> parts) {
   if (done()) return;
   if (observed_ && note().trace != 0) observer()->on_sent(*this, *route_);
   push(parts);
+  start_sending();
+}
+
+void GrpcCall::send_framed_messages(const Bytes& messages, size_t count) {
+  if (done()) return;
+  out.push_raw(messages);
+  rank();
+  session_->queued(static_cast<ptrdiff_t>(messages.size()), unary());
+  route_->stats.messages_sent += count;
+  start_sending();
+}
+
+void GrpcCall::start_sending() {
   if (!head_sent_) {
     submit_head();
   } else {
@@ -481,12 +497,19 @@ void GrpcCall::finish(const Status& status) {
   session_->mark_dirty();
 }
 
+void GrpcCall::set_error_metadata(std::string name, std::string value) {
+  error_metadata_.clear();
+  put_proto_bytes(error_metadata_, 1, name);
+  put_proto_bytes(error_metadata_, 2, value);
+}
+
 // Returns a google.rpc.Status with the reason as an ErrorInfo, in base64. Returns "" for a status without a reason.
-static std::string encode_details(const Status& status) {
+static std::string encode_details(const Status& status, std::string_view metadata) {
   if (status.reason().empty()) return "";
   std::string info, any, details;
   put_proto_bytes(info, 1, status.reason());
   put_proto_bytes(info, 2, "fairlead");
+  put_proto_bytes(info, 3, metadata);
   put_proto_bytes(any, 1, "type.googleapis.com/google.rpc.ErrorInfo");
   put_proto_bytes(any, 2, info);
   put_proto_number(details, 1, static_cast<uint64_t>(status.code()));
@@ -506,7 +529,7 @@ void GrpcCall::submit_trailers_only(const Status& status, const char* http_statu
   head_sent_ = true;
   session_->on_data_sent();
   std::string message = percent_encode_message(status.message());
-  const std::string details = encode_details(status);
+  const std::string details = encode_details(status, error_metadata_);
   nghttp2_nv fields[] = {copied(":status", http_status), constant("content-type", "application/grpc"),
                          constant("grpc-status", code_text(status.code())), copied("grpc-message", message),
                          details.empty() ? constant("grpc-accept-encoding", kGzip)
@@ -531,7 +554,7 @@ void GrpcCall::submit_trailers() {
     return;
   }
   std::string message = percent_encode_message(status_.message());
-  const std::string details = encode_details(status_);
+  const std::string details = encode_details(status_, error_metadata_);
   nghttp2_nv fields[] = {constant("grpc-status", code_text(status_.code())), copied("grpc-message", message),
                          copied("grpc-status-details-bin", details)};
   (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, details.empty() ? 2 : 3);

@@ -35,7 +35,10 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   std::string local_address() const override;
   io::Nanos deadline() const override { return DeadlineEntry::deadline; }
   void send_message(std::span<const Bytes> parts) override;
+  bool takes_framed_messages() override { return !gzip_ && note().trace == 0 && session_ && !link(); }
+  void send_framed_messages(const Bytes& messages, size_t count) override;
   void finish(const Status& status) override;
+  void set_error_metadata(std::string name, std::string value) override;
   void reply(std::span<const Bytes> parts) override;
   size_t queued_bytes() const override { return out.bytes(); }
   void set_drain_mark(size_t bytes) override { drain_mark_ = bytes; }
@@ -78,6 +81,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void push(std::span<const Bytes> parts);  // queues one response message
   void compress_reply(std::span<const Bytes> parts, size_t size);
   void on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
+  void start_sending();
   void submit_head();
   void submit_trailers_only(const Status& status, const char* http_status);
   void submit_trailers();
@@ -99,6 +103,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   std::string held_;  // input received while paused
   Bytes request_;     // buffers a unary request until the client half-closes
   Status status_;
+  std::string error_metadata_;    // an encoded entry of ErrorInfo.metadata
   std::span<const Bytes> reply_;  // the unary response, set only while the CallObserver is notified
   size_t drain_mark_ = kDrainMarkDefaultBytes;
   uint32_t header_bytes_ = 0;

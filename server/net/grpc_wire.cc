@@ -35,14 +35,6 @@ io::Nanos unit_of(char c) {
   }
 }
 
-void write_header(unsigned char* out, size_t size, bool compressed) {
-  out[0] = compressed;
-  out[1] = static_cast<unsigned char>(size >> 24);
-  out[2] = static_cast<unsigned char>(size >> 16);
-  out[3] = static_cast<unsigned char>(size >> 8);
-  out[4] = static_cast<unsigned char>(size);
-}
-
 }  // namespace
 
 std::optional<io::Nanos> parse_grpc_timeout(std::string_view text) {
@@ -126,7 +118,7 @@ void MessageQueue::push(std::span<const Bytes> parts, bool compressed) {
   CHECK(size <= UINT32_MAX, "gRPC message exceeds 4 GiB");
   if (parts_.capacity() == 0) parts_.reserve(kPartsFirst);
   Part& first = parts_.emplace_back();
-  write_header(first.header, size, compressed);
+  store_message_header(reinterpret_cast<char*>(first.header), size, compressed);
   first.header_bytes = kMessageHeaderBytes;
   if (!parts.empty() && parts[0].size() <= sizeof first.header - kMessageHeaderBytes) {
     std::copy_n(parts[0].data(), parts[0].size(), reinterpret_cast<char*>(first.header) + kMessageHeaderBytes);

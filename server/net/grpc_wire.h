@@ -19,6 +19,11 @@ namespace fairlead::net {
 
 constexpr size_t kMessageHeaderBytes = 5;
 
+inline void store_message_header(char* out, size_t size, bool compressed = false) {
+  out[0] = static_cast<char>(compressed);
+  for (size_t i = 1; i < kMessageHeaderBytes; ++i) out[i] = static_cast<char>(size >> (8 * (4 - i)));
+}
+
 // "100m", "5S", ...: at most 8 digits and a unit of H M S m u n. Nothing for what is malformed.
 std::optional<io::Nanos> parse_grpc_timeout(std::string_view text);
 std::string format_grpc_timeout(io::Nanos timeout);

@@ -200,9 +200,10 @@ H2Session::~H2Session() {
 }
 
 Status H2Session::on_bytes(std::string_view bytes) {
-  ssize_t n = nghttp2_session_mem_recv(h2_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
-  if (n < 0) return bad_http2(static_cast<int>(n));
-  return Status();
+  return idle_resets_.feed(bytes, [this](std::string_view part) {
+    const ssize_t n = nghttp2_session_mem_recv(h2_, reinterpret_cast<const uint8_t*>(part.data()), part.size());
+    return n < 0 ? bad_http2(static_cast<int>(n)) : Status();
+  });
 }
 
 bool H2Session::fill(OutQueue& out) {
@@ -249,8 +250,8 @@ void H2Session::refuse_stream(int32_t stream_id) {
 }
 
 void H2Session::after_flush() {
-  if (Link* link = connection_.link()) link->set_queued_bytes(queued_);
-  if (!waiting_.empty() && queued_ < core_.options.connection_queue_bytes_max) run_waiting();
+  if (Link* link = connection_.link()) link->set_queued_bytes(queued_unary_);
+  if (!waiting_.empty() && queued_unary_ < core_.options.connection_queue_bytes_max) run_waiting();
   if (drained_.empty()) return;
   std::vector<CallRef> drained = std::exchange(drained_, {});
   for (CallRef& call : drained) static_cast<GrpcCall&>(*call).drained();
@@ -299,7 +300,7 @@ Status H2Session::sweep(io::Nanos now) {
 }
 
 io::Nanos H2Session::quiet_until() const {
-  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty() ) return 0;
+  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty()) return 0;
   io::Nanos interval = core_.options.ping_interval;
   return interval > 0 ? connection_.last_read() + interval : INT64_MAX;
 }

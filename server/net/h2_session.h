@@ -15,6 +15,7 @@
 
 #include "server/net/connection.h"
 #include "server/net/h2_input.h"
+#include "server/net/idle_resets.h"
 #include "server/net/server_core.h"
 
 namespace fairlead::net {
@@ -53,7 +54,7 @@ class H2Session final : public Session {
   void queued(ptrdiff_t delta, bool unary);
   template <typename CallOrRequest>
   bool over_queue(const CallOrRequest& stream) const {
-    return is_over_queue(core_.options, queued_, [&] { return stream.may_be_long(); });
+    return is_over_queue(core_.options, queued_unary_, [&] { return stream.may_be_long(); });
   }
   InputWindows& input() { return input_; }
   void held(ptrdiff_t delta) {
@@ -98,6 +99,7 @@ class H2Session final : public Session {
   Core& core_;
   Connection& connection_;
   nghttp2_session* h2_ = nullptr;
+  IdleResetFilter idle_resets_;
   InputWindows input_{core_, connection_, h2_};
   OutQueue* filling_ = nullptr;  // during fill()
   bool fill_stopped_ = false;

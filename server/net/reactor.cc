@@ -132,12 +132,12 @@ void Reactor::on_input_processed(size_t bytes) {
 
 void Reactor::on_response_sent(Link& link, size_t bytes, bool unread) {
   if (stopped_) return;
-  link.sent_bytes += bytes;
+  if (unread) link.sent_bytes += bytes;
   count_in_transit(server_.stats, bytes, unread);
 }
 
 void Reactor::on_response_received(Link& link, size_t bytes, bool unread) {
-  link.received_bytes += bytes;
+  if (unread) link.received_bytes += bytes;
   count_in_transit(core_->stats, -bytes, unread);
   if (link.connection) link.connection->mark_dirty();  // The flush updates Link::written_bytes.
 }

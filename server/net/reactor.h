@@ -42,7 +42,7 @@ struct Link : std::enable_shared_from_this<Link> {
 
   // --- event loop
   size_t queued_bytes() const { return sent_bytes - written_bytes.load(std::memory_order_relaxed); }
-  alignas(kCacheLineBytes) uint64_t sent_bytes = 0;  // of all responses so far
+  alignas(kCacheLineBytes) uint64_t sent_bytes = 0;  // of all unary and HTTP responses so far
   size_t paused_bytes = 0;                           // messages that arrived for paused calls
 
   // --- I/O thread

@@ -178,8 +178,9 @@ bool Server::Impl::refuses(size_t open) {
   if (open < core.options.connections_max) return false;
   ++core.stats.connections_refused;
   if (core.world.log && refusal_log.allow(core.loop.now(), 1, 1))
-    core.world.log->warn("refused a connection: the remaining file descriptors are reserved; raise the limit of open files",
-                         {{"connections", open}});
+    core.world.log->warn(
+        "refused a connection: the remaining file descriptors are reserved; raise the limit of open files",
+        {{"connections", open}});
   return true;
 }
 

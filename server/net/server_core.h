@@ -99,7 +99,8 @@ constexpr size_t kReadBufferBytes = 256 * 1024;     // one for all sessions of a
 constexpr io::Nanos kSweepInterval = io::kSecond;
 constexpr io::Nanos kLingerTimeout = 2 * io::kSecond;  // for the client to read our last words
 
-// Whether a request has to wait, because `queued` bytes of responses on its connection are unsent.
+// Whether a request has to wait, because `queued` bytes of responses on its connection are unsent. Messages of gRPC
+// streams do not count: their handlers have limits of their own, and a client may read them after its next call.
 template <typename IsLong>
 bool is_over_queue(const ServerOptions& options, size_t queued, IsLong may_be_long) {
   const size_t most = options.connection_queue_bytes_max;

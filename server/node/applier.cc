@@ -4,6 +4,7 @@
 
 #include "base/failpoint.h"
 #include "base/planted.h"
+#include "server/state/prefetch.h"
 
 namespace fairlead::node {
 namespace {
@@ -48,6 +49,8 @@ void Applier::apply_committed() {
 }
 
 bool Applier::apply_entry(const raft::Entry& entry) {
+  if (offset_ % state::kPrefetchEntries == 0)
+    state::prefetch_keys(replica_.keyspace(), queue_.front().entries, offset_);
   switch (replica_.state_.apply(entry, cold_, kApplyKeysPerIteration, effects_)) {
     case state::State::Progress::kNeedsRecords:
       fetch_missing();

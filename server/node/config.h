@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -45,6 +46,15 @@ struct Config {
     state::MemberMap members;
   };
   std::optional<Join> join;
+  // For a data directory that was imported from etcd.
+  struct Import {
+    // If set, etcd can still start on the directory. It is called before the first vote, entry or snapshot is written.
+    std::function<Status()> move_etcd_files;
+    bool is_recent = false;        // This member has not yet seen equal hashes on all members.
+    bool ends_hash_check = false;  // The periodic hash check runs only until then.
+    std::function<void()> on_hashes_equal;
+  };
+  Import import;
 
   bool strict_reconfig_check = true;
   size_t learners_max = 1;

@@ -41,6 +41,8 @@ class CorruptionChecker {
 
   void schedule(io::Nanos interval, Check check);
   void periodic_check(std::function<void()> on_finished);
+  bool were_all_compared(const storage::HashKv& local, const std::vector<PeerHash>& peers) const;
+  void end_import_check();
   void compact_check(std::function<void()> on_finished);
   void request_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
   void compare_hashes(const storage::HashKv& local, const std::vector<PeerHash>& peers);

@@ -6,23 +6,27 @@ namespace fairlead::node {
 
 void Fetcher::cancel_all() {
   ++generation_;
-  queue_.clear();
+  queue_ = {};
+  scans_ = {};
 }
 
 void Fetcher::fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing,
-                    std::shared_ptr<mvcc::ColdRecords> into, bool scan, Done done) {
-  if (queue_.size() >= kFetchesWaitingMax) {
+                    std::shared_ptr<mvcc::ColdRecords> into, bool scan, Done done, const ClientId& client) {
+  if (waiting() >= kFetchesWaitingMax) {
     replica_.post([done = std::move(done)] { done(err_too_many_requests()); });
     return;
   }
-  queue_.push_back({pin, std::move(missing), std::move(into), scan, std::move(done)});
+  const size_t cost = missing.size();
+  (scan ? scans_ : queue_).push(client, cost, {pin, std::move(missing), std::move(into), scan, std::move(done)});
   start_fetches();
 }
 
 void Fetcher::start_fetches() {
-  while (running_ < kFetchesAtOnceMax && !queue_.empty()) {
-    Fetch next = std::move(queue_.front());
-    queue_.pop_front();
+  while (running_ < kFetchesAtOnceMax) {
+    const bool scan = !scans_.empty() && running_scans_ < kScansAtOnceMax;
+    if (!scan && queue_.empty()) return;
+    Fetch next = (scan ? scans_ : queue_).pop();
+    running_scans_ += scan;
     ++running_;
     replica_.stats.cold_reads += next.missing.size();
     storage::Pin pin = std::move(next.pin);
@@ -31,6 +35,7 @@ void Fetcher::start_fetches() {
         std::move(pin), std::move(positions),
         [this, next = std::move(next), generation = generation_](Result<storage::Store::Records> records) {
           if (!PLANTED(kFetchSlotLeaks)) --running_;
+          running_scans_ -= next.scan;
           if (generation == generation_) fetched(next, std::move(records));
           start_fetches();
         });

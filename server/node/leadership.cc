@@ -174,6 +174,10 @@ void Leadership::log_no_leader(io::Nanos now) {
       replica_.start_guard->stale() ? replica_.name_of(replica_.id()) + " (" + hex(replica_.id().value) + ")" : "";
   for (MemberId id : replica_.start_guard->stale_peers())
     stale += (stale.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
+  if (replica_.etcd_hard_state && connected < needed)
+    replica_.logger().warn(
+        "waiting until a majority of the members runs Fairlead, which cannot talk to etcd: replace etcd on the other "
+        "members too, or put etcd back on this member, which is still possible without any loss");
   replica_.logger().warn(
       connected < needed ? "there is no leader: too few members are reachable for a quorum; writes are unavailable"
                          : "there is no leader: enough members are connected, but none has won an election",

@@ -98,7 +98,9 @@ void Lessor::maybe_promote(const raft::SoftState& soft) {
   if (clock_.is_primary() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
   // The extension covers renewals that the previous leader may still answer: see keep_alive_on_leader().
   // After a switchover, that leader may belong to the other cluster.
-  const int64_t extension = std::max(replica_.config.election_timeout / io::kMillisecond,
+  // After an import it may be an etcd leader, which renews leases for up to two election timeouts without a quorum.
+  const int64_t timeouts = replica_.recently_imported ? 2 : 1;
+  const int64_t extension = std::max(timeouts * replica_.config.election_timeout / io::kMillisecond,
                                      replica_.state().replication().source_election_timeout_ms);
   clock_.promote(now_ms(), PLANTED(kLeaseNotExtended) ? 0 : extension);
 }

@@ -10,6 +10,7 @@ namespace {
 
 constexpr uint64_t kManifestBytes = 4096;  // also keeps tools that divide by the size happy with an empty store
 constexpr size_t kCacheChunksPerIteration = 16;
+constexpr size_t kCountedKeysPerIteration = 4000;
 
 // Returns true if applied writes fill the memory for a checkpoint, which cannot start until the log is durable or the
 // store is free. Applying must then pause, or it could stay ahead of a slow log forever. A partly applied entry
@@ -17,6 +18,13 @@ constexpr size_t kCacheChunksPerIteration = 16;
 bool checkpoint_blocked(Replica& replica, const Checkpointer& checkpointer) {
   return (replica.state().applied() > replica.raft->durable_index() || replica.store->busy()) &&
          replica.keyspace().checkpoint_memory() >= checkpointer.memory_max() && !replica.keyspace().applying();
+}
+
+// Returns whether etcd would break a promise if it started on its own files after this write. A higher term without a
+// vote promises nothing.
+bool outdates_etcd(const raft::Ready& ready, const raft::HardState& imported) {
+  const bool votes = ready.hard_state && ready.hard_state->vote.value != 0 && *ready.hard_state != imported;
+  return votes || !ready.to_append.empty() || ready.truncate_from || ready.log_reset;
 }
 
 }  // namespace
@@ -43,6 +51,7 @@ void Node::iterate() {
   drain_ready();  // what applying released: more to hand out, reads that are through
   barrier_.release();
   membership_.run_tasks();
+  reads_.take_turns();
   housekeeping();
   watches_.deliver();
   replica_->transport->flush();
@@ -51,8 +60,10 @@ void Node::iterate() {
 }
 
 void Node::drain_ready() {
-  while (replica_->raft->has_ready()) {
+  while (!replica_->failed() && replica_->raft->has_ready()) {
     raft::Ready ready = replica_->raft->ready();
+    if (replica_->etcd_hard_state && outdates_etcd(ready, *replica_->etcd_hard_state) && !replica_->move_etcd_files())
+      return;
     if (ready.soft_state) on_soft_state(*ready.soft_state);
     if (ready.write_seq) write(ready);
     if (!ready.messages.empty() && is_leader()) FAILPOINT(raftBeforeLeaderSend);
@@ -157,6 +168,7 @@ void Node::housekeeping() {
   more |= replica_->keyspace().trim_histories(kCompactKeysPerIteration);
   more |= replica_->keyspace().pack_keys(kCompactKeysPerIteration);
   more |= replica_->keyspace().trim_cache(kCacheChunksPerIteration);
+  more |= quotas_.count_some(kCountedKeysPerIteration);
   watches_.read_history();
   more |= watches_.hub().catching_up() && !installing();
   versions_.decide_version();
@@ -257,6 +269,7 @@ void Node::replace_state(state::State next) {
   replica_->raft->installed_snapshot(applied(), state().applied_term(), state().configuration());
   FAILPOINT(raftAfterApplySnap);
   checkpointer_.on_state_replaced();
+  quotas_.on_state_replaced();
   roster_.on_state_replaced();
   publisher_.on_state_replaced();
   v2_.on_state_replaced(v2_index);
@@ -308,6 +321,7 @@ Node::Node(std::unique_ptr<Replica> replica)
                      .oldest_snapshot = [this] { return senders_.oldest_needed(space_.catch_up_log_bytes_max()); },
                      .on_written = [this] { finish_stop(); }}),
       space_(*replica_, proposals_, alarms_, checkpointer_, memory_),
+      quotas_(*replica_),
       roles_(*replica_, proposals_, space_),
       changes_(*replica_, space_),
       users_(*replica_, proposals_, space_),
@@ -399,10 +413,10 @@ Node::~Node() {
 
 void Node::stop(std::function<void()> done) {
   if (std::exchange(replica_->stopping, true)) return replica_->world.loop->post(std::move(done));
-  stop_done_ = std::move(done);
+  stop_.done = std::move(done);
   if (iteration_hook_ == 0) return finish_stop();
   if (!leadership_.hand_over()) return finish_stop_soon();
-  stop_timer_ = replica_->after(config().election_timeout, [this] { finish_stop(); });
+  stop_.timer = replica_->after(config().election_timeout, [this] { finish_stop(); });
   replica_->schedule_iteration();
 }
 
@@ -413,8 +427,8 @@ void Node::finish_stop_soon() {
 
 // Called again as its steps complete: the checkpoint, then the log's durable mark. Does nothing before stop().
 void Node::finish_stop() {
-  if (replica_->stopped || !stop_done_) return;
-  replica_->world.loop->cancel_timer(std::exchange(stop_timer_, 0));
+  if (replica_->stopped || !stop_.done) return;
+  replica_->world.loop->cancel_timer(std::exchange(stop_.timer, 0));
   proposals_.fail_all(err_stopped());
   v2_.fail_queued(err_stopped());
   reads_.fail_all(err_stopped());
@@ -424,11 +438,11 @@ void Node::finish_stop() {
   checkpointer_.stop_cleaner();
   scrubber_.stop();
   if (checkpointer_.running() || installing() || store().busy()) {
-    stop_timer_ = replica_->after(10 * io::kMillisecond, [this] { finish_stop(); });
+    stop_.timer = replica_->after(10 * io::kMillisecond, [this] { finish_stop(); });
     return;
   }
-  if (!stop_checkpoint_tried_ && applied() != store().state().applied && applied() <= raft().durable_index()) {
-    stop_checkpoint_tried_ = true;
+  if (!stop_.checkpoint_tried && applied() != store().state().applied && applied() <= raft().durable_index()) {
+    stop_.checkpoint_tried = true;
     checkpointer_.request();
     checkpointer_.maybe_checkpoint();
     if (checkpointer_.running()) return finish_stop();
@@ -437,7 +451,7 @@ void Node::finish_stop() {
   senders_.close();
   receiver_.close();
   repair_.stop();
-  replica_->log->stop(replica_->guard([this] { std::exchange(stop_done_, nullptr)(); }));
+  replica_->log->stop(replica_->guard([this] { std::exchange(stop_.done, nullptr)(); }));
 }
 
 // ---- status

@@ -34,6 +34,7 @@
 #include "server/node/progress_monitor.h"
 #include "server/node/proposals.h"
 #include "server/node/publisher.h"
+#include "server/node/quotas.h"
 #include "server/node/read_barrier.h"
 #include "server/node/reads.h"
 #include "server/node/removal.h"
@@ -94,7 +95,7 @@ class Node {
   // A write, checked by the caller (mvcc::check). Its views need to live only during the call. Without a caller it is
   // anonymous. It goes to the proposals if there is space for it.
   void propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
-    space_.admit(caller, command, std::move(done));
+    if (quotas_.admit(caller, command, done)) space_.admit(caller, command, std::move(done));
   }
   void propose(const mvcc::Command& command, ApplyDone done) { propose(state::Caller(), command, std::move(done)); }
   Status transfer_leader(MemberId to) { return replica_->raft->transfer_leader(to); }
@@ -113,6 +114,7 @@ class Node {
   VersionMonitor& versions() { return versions_; }
   Checkpointer& checkpointer() { return checkpointer_; }
   SpaceMonitor& space() { return space_; }
+  Quotas& quotas() { return quotas_; }
   MemoryMonitor& memory() { return memory_; }
   Hasher& hasher() { return hasher_; }
   RoleChanges& roles() { return roles_; }
@@ -200,6 +202,7 @@ class Node {
   AlarmChanges alarms_;
   Checkpointer checkpointer_;
   SpaceMonitor space_;
+  Quotas quotas_;
   RoleChanges roles_;
   ChangeFeed changes_;
   Users users_;
@@ -223,9 +226,11 @@ class Node {
 
   uint64_t iteration_hook_ = 0;  // 0: not started
   io::Nanos last_iteration_ = 0;
-  std::function<void()> stop_done_;
-  io::TimerId stop_timer_ = 0;
-  bool stop_checkpoint_tried_ = false;
+  struct Stop {
+    std::function<void()> done;
+    io::TimerId timer = 0;
+    bool checkpoint_tried = false;
+  } stop_;
 };
 
 }  // namespace fairlead::node

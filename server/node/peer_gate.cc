@@ -97,7 +97,10 @@ void PeerGate::on_appended(const raft::Entry& entry) {
   std::optional<state::Envelope> envelope = state::envelope_if(state::kEntryAttributes, entry);
   if (!envelope) return;
   Result<state::Member> member = state::decode_member(envelope->payload);
-  if (member.is_ok()) logged_stores_[member->id] = member->store;
+  if (!member.is_ok()) return;
+  // An entry that was imported from etcd names no store. It only shows that the member has run.
+  StoreId& store = logged_stores_[member->id];
+  if (member->started()) store = member->store;
 }
 
 peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
@@ -197,9 +200,17 @@ bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::Member
 
 peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
   using peer::Refusal;
-  auto logged = logged_stores_.find(remote.from);
-  if ((known.started() && known.store != remote.store) ||
-      (logged != logged_stores_.end() && logged->second != remote.store))
+  const auto logged = logged_stores_.find(remote.from);
+  const bool has_logged_store = logged != logged_stores_.end() && logged->second.value != 0;
+  // A member that has run as etcd has no store ID yet. It has lost its data if it starts empty instead of importing.
+  const bool ran_as_etcd = !known.client_urls.empty() || (logged != logged_stores_.end() && !has_logged_store);
+  const bool skipped_import = replica_.state().provenance().imported && !known.started() && ran_as_etcd &&
+                              remote.restored_hash == 0 && remote.restored_revision == 1;
+  if (skipped_import)
+    return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
+                                   " has already been bootstrapped by etcd, but has started empty: set --data-dir to "
+                                   "etcd's data directory, or remove the member and add it again"};
+  if ((known.started() && known.store != remote.store) || (has_logged_store && logged->second != remote.store))
     return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
                                    " has already been bootstrapped: it previously used another data directory, so it "
                                    "cannot rejoin without its Raft log; remove it and add it again as a new member"};

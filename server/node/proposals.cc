@@ -57,7 +57,7 @@ void Proposals::enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, siz
   const std::string_view payload = entry.view().substr(state::kEnvelopeBytes);
   constexpr size_t kSmallEntryBytes = 256;
   const size_t bytes = std::max(state::kEnvelopeBytes + payload.size(), growth);
-  const bool no_memory = bytes > kSmallEntryBytes && pending_bytes_ > client_bytes_max_;
+  const bool no_memory = bytes > kSmallEntryBytes && pending_bytes_ + window_.waiting_bytes() > client_bytes_max_;
   Status refused;
   if (replica_.stopping)
     refused = err_stopped();

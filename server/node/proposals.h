@@ -14,6 +14,7 @@
 
 #include "server/node/group_commit.h"
 #include "server/node/replica.h"
+#include "server/node/write_window.h"
 
 namespace fairlead::node {
 
@@ -56,9 +57,16 @@ class Proposals {
   size_t pending() const { return pending_.size(); }
   size_t pending_bytes() const { return pending_bytes_; }
   // While pending_bytes() exceeds `bytes`, only small entries that add no data are accepted (deletes, alarms).
-  void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
+  void set_client_bytes_max(size_t bytes) {
+    client_bytes_max_ = bytes;
+    window_.set_waiting_bytes_max(bytes / 2);
+  }
+  WriteWindow& window() { return window_; }
+  const WriteWindow& window() const { return window_; }
   // Whether clients should wait before they send more large writes.
-  bool congested() const { return pending_bytes_ > std::min(client_bytes_max_ / 4, 2 * kProposeBatchBytesMax); }
+  bool congested() const {
+    return pending_bytes_ + window_.waiting_bytes() > std::min(client_bytes_max_ / 4, 2 * kProposeBatchBytesMax);
+  }
   bool awaits(const state::Envelope& entry) const {  // whether a local request is waiting for this entry
     return entry.proposer == replica_.id() && pending_.contains(entry.request);
   }
@@ -79,6 +87,7 @@ class Proposals {
 
   Replica& replica_;
   GroupCommit group_commit_{*replica_.world.loop, replica_.config.commit_interval, replica_.stats.group_commit};
+  WriteWindow window_{*replica_.world.loop, replica_.config.request_timeout()};
   uint64_t request_base_ = replica_.request_id_base();
   uint64_t next_request_ = 1;
   std::unordered_map<uint64_t, Pending> pending_;  // looked up by id only

@@ -11,7 +11,9 @@ namespace fairlead::node {
 // What a range and a transaction share: the values that they fetch, and their place in the budget.
 struct Reads::Job {
   uint64_t id = 0;
+  ClientId client = {};
   bool over = false;
+  bool turn_has_come = false;
   bool paged = false;  // it has needed a cursor
   mvcc::ColdRecords cold;
   std::vector<mvcc::Position> unfetched;

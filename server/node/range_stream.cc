@@ -21,11 +21,12 @@ size_t bytes_of(const mvcc::KeyValues& kvs) {
 
 }  // namespace
 
-uint64_t Reads::open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request,
-                           RangeSink* sink) {
+uint64_t Reads::open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink,
+                           const ClientId& client) {
   auto job = std::make_shared<RangeJob>();
   job->id = next_job_++;
   job->caller = caller;
+  job->client = client;
   job->owner = std::move(owner);
   job->request = request;
   job->sink = sink;
@@ -90,7 +91,7 @@ void Reads::stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page) {
   }
   job->waits_for_sink = !goes_on;
   if (!goes_on) return;
-  replica_.post([this, job] { page_range(job); });
+  continue_with_next_page(std::move(job));
 }
 
 }  // namespace fairlead::node

@@ -12,6 +12,11 @@ constexpr uint32_t kReadsPerTiming = 16;
 constexpr size_t kNeverFits = SIZE_MAX;  // a special value of Job::refused_bytes
 constexpr size_t kSampleRecords = 8;
 constexpr size_t kFetchBatchBytes = 4 << 20;
+constexpr size_t kWorkPerIteration = 2 << 20;
+constexpr size_t kPageWork = 1 << 20;
+constexpr size_t kKeyWork = 512;  // A key takes about as much time as this many bytes of values.
+
+Status err_canceled() { return {Code::kCancelled, "etcdserver: request canceled"}; }
 
 size_t memory_of(const mvcc::KeyValues& kvs) {
   size_t bytes = 0;
@@ -104,10 +109,10 @@ void Reads::range(const state::Caller& caller, Bytes owner, const mvcc::RangeReq
 }
 
 void Reads::range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
-                        std::function<bool()> wanted) {
+                        std::function<bool()> wanted, const ClientId& client) {
   bool local = request.serializable && !replica_.install.switching;
   RangeCall* call = acquire_range_call();
-  *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now()};
+  *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now(), client};
   if (!local)
     return barrier_.wait([this, call](const Status& status) {
       serve_range(call, barrier_.check_role(status, call->request.serializable));
@@ -135,6 +140,7 @@ Reads::RangeCall Reads::release_range_call(RangeCall* call) {
 std::shared_ptr<Reads::RangeJob> Reads::job_of(RangeCall* call) {
   auto job = std::make_shared<RangeJob>();
   static_cast<RangeCall&>(*job) = release_range_call(call);
+  job->client = job->sender;
   job->answering = replica_.answering;
   job->budgeted = job->wanted != nullptr;
   return job;
@@ -164,6 +170,16 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   if (job->over) return;
   if (replica_.install.switching) return finish_range_job(std::move(job), err_leader_changed());
   const mvcc::RangeRequest& r = job->request;
+  if (!r.range_end.empty() && !has_turn(*job)) {
+    if (turns_.size() >= kReadsMax) return finish_range_job(std::move(job), err_too_many_requests());
+    if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
+    const size_t limit = r.limit > 0 ? std::min<size_t>(r.limit, kRangeDirectKeys) : kRangeDirectKeys;
+    const size_t keys = r.count_only ? 0 : std::min<size_t>(replica_.keyspace().count(r.key, r.range_end), limit);
+    return wait_for_turn(*job, (keys + 1) * kKeyWork, [this, job] {
+      job->turn_has_come = true;
+      job->wanted() ? run_range(job) : finish_range_job(job, err_canceled());
+    });
+  }
   if (Status s = replica_.state().check_read(job->caller, r.key, r.range_end); !s.is_ok())
     return finish_range_job(std::move(job), s);
   bool newest = r.revision <= 0 && !mvcc::needs_whole(r);
@@ -176,6 +192,7 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   Status status = replica_.keyspace().range(r, job->cold, job->result, missing);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!status.is_ok()) return finish_range_job(std::move(job), status);
+  work_of_iteration_ += cost_of(job->result) + (job->result.kvs.items.size() + missing.size()) * kKeyWork;
   if (job->budgeted && missing.size() >= kScanRecords && job->record_bytes == 0) {
     // If the index has the exact sizes, no sample is needed and the budget is checked immediately.
     job->record_bytes = mvcc::RangeCursor::missing_record_bytes(replica_.keyspace(), r, job->cold);
@@ -200,8 +217,7 @@ void Reads::fetch_range(std::shared_ptr<RangeJob> job, std::vector<mvcc::Positio
 void Reads::page_range(std::shared_ptr<RangeJob> job) {
   if (job->over) return;
   if (replica_.install.switching) return finish_range_job(std::move(job), err_leader_changed());
-  if (job->wanted && !job->wanted())
-    return finish_range_job(std::move(job), Status(Code::kCancelled, "etcdserver: request canceled"));
+  if (job->wanted && !job->wanted()) return finish_range_job(std::move(job), err_canceled());
   if (!job->cursor) {
     job->paged = true;
     if (!has_free_cursor()) return wait_for_cursor(std::move(job));
@@ -218,6 +234,7 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
     if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
   }
   io::Nanos began = replica_.now_precise();
+  work_of_iteration_ += kPageWork;
   mvcc::RangePage page = job->cursor->step(job->budget(), job->cold);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!page.missing.empty()) {
@@ -236,10 +253,7 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
     if (!admit(*job, job->paged_bytes, job->paged_bytes + job->paged_bytes / keys * keys_left))
       return defer_range(std::move(job));
   }
-  if (!job->cursor->done()) {
-    replica_.post([this, job] { page_range(job); });
-    return;
-  }
+  if (!job->cursor->done()) return continue_with_next_page(std::move(job));
   // Permissions may have changed since the first page.
   Status still = replica_.state().check_read(job->caller, job->request.key, job->request.range_end);
   if (!still.is_ok()) return finish_range_job(std::move(job), still);
@@ -250,6 +264,30 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
   // Sorting very many keys is too slow for the event loop.
   replica_.run_on_worker([job] { mvcc::finish_range(job->request, job->result); },
                          [this, job] { finish_range_job(job, Status()); });
+}
+
+// A job that has fetched values continues at once, because the budget does not count small amounts of them.
+bool Reads::has_turn(Job& job) const {
+  return std::exchange(job.turn_has_come, false) || !job.budgeted || !job.cold.empty() ||
+         (turns_.empty() && work_of_iteration_ < kWorkPerIteration);
+}
+
+void Reads::wait_for_turn(const Job& job, size_t cost, std::function<void()> resume) {
+  turns_.push(job.client, cost, std::move(resume));
+  replica_.schedule_iteration();
+}
+
+void Reads::continue_with_next_page(std::shared_ptr<RangeJob> job) {
+  wait_for_turn(*job, kPageWork, [this, job] { page_range(job); });
+}
+
+void Reads::take_turns() {
+  for (size_t left = turns_.size(); left > 0; --left) {
+    turns_.pop()();
+    work_of_iteration_ += kKeyWork;
+    if (work_of_iteration_ >= kWorkPerIteration) break;
+  }
+  if (!turns_.empty()) replica_.schedule_iteration();
 }
 
 void Reads::finish_range_job(std::shared_ptr<RangeJob> job, const Status& status) {
@@ -269,8 +307,9 @@ void Reads::finish_range_job(std::shared_ptr<RangeJob> job, const Status& status
 }
 
 void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done,
-                     std::function<bool()> wanted) {
+                     std::function<bool()> wanted, const ClientId& client) {
   auto job = std::make_shared<TxnJob>();
+  job->client = client;
   job->caller = caller;
   job->since = replica_.now();
   job->owner = std::move(owner);
@@ -292,10 +331,19 @@ void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest 
 void Reads::run_txn(std::shared_ptr<TxnJob> job) {
   if (job->over) return;
   if (replica_.install.switching) return finish_txn(std::move(job), err_leader_changed(), nullptr);
+  const bool many_keys = mvcc::read_scope(job->request) == mvcc::ReadScope::kManyKeys;
+  if (many_keys && !has_turn(*job)) {
+    if (turns_.size() >= kReadsMax) return finish_txn(std::move(job), err_too_many_requests(), nullptr);
+    if (job->id == 0) txn_jobs_.emplace(job->id = next_job_++, job);
+    return wait_for_turn(*job, kRangeDirectKeys * kKeyWork, [this, job] {
+      job->turn_has_come = true;
+      job->wanted() ? run_txn(job) : finish_txn(job, err_canceled(), nullptr);
+    });
+  }
   mvcc::TxnResult result;
   std::vector<mvcc::Position> missing;
   Status status = replica_.state().check_txn(job->caller, job->request);
-  if (status.is_ok() && job->budgeted && budget_ && mvcc::read_scope(job->request) == mvcc::ReadScope::kManyKeys) {
+  if (status.is_ok() && job->budgeted && budget_ && many_keys) {
     const uint64_t bytes =
         mvcc::response_bytes(replica_.keyspace(), job->request, job->cold, budget_->largest()).value_or(UINT64_MAX);
     if (bytes > budget_->available().bytes_max && !admit(*job, bytes, bytes)) return defer_txn(std::move(job));
@@ -303,6 +351,7 @@ void Reads::run_txn(std::shared_ptr<TxnJob> job) {
   if (status.is_ok()) status = replica_.keyspace().read_txn(job->request, job->cold, result, missing);
   if (!status.is_ok()) return finish_txn(std::move(job), status, nullptr);
   if (missing.empty()) {
+    work_of_iteration_ += cost_of(result);
     if (size_t bytes = cost_of(result); !admit(*job, bytes, bytes)) return defer_txn(std::move(job));
     return finish_txn(std::move(job), status, &result);
   }
@@ -365,7 +414,8 @@ void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, D
     job->record_bytes = job->cold_bytes / job->cold.size();
     job->unfetched.empty() ? done(status) : fetch_batch(job, pin, scan, done);
   };
-  fetcher_.fetch(pin, std::move(batch), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold), scan, std::move(fetched));
+  fetcher_.fetch(pin, std::move(batch), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold), scan, std::move(fetched),
+                 job->client);
 }
 
 // Returns whether the job may continue. An estimate alone never stops a job, so a small read never waits.
@@ -397,7 +447,7 @@ void Reads::wait_for_budget(Job& job, bool paged, const std::function<bool()>& w
     return resume(err_response_too_large());
   }
   budget_->wait({&job.reservation, std::exchange(job.refused_bytes, 0), paged,
-                 [&job, &wanted] { return !job.over && wanted(); }, std::move(resume)});
+                 [&job, &wanted] { return !job.over && wanted(); }, std::move(resume), job.client});
 }
 
 void Reads::defer_range(std::shared_ptr<RangeJob> job) {

@@ -1,5 +1,5 @@
-// Serves ranges and read-only transactions, and checks their permissions. A large range is read one page per event loop
-// iteration, at a revision that is pinned (protected from compaction).
+// Serves ranges and read-only transactions, and checks their permissions. A large range is read in pages, at a revision
+// that is pinned (protected from compaction). Each event loop iteration reads a limited amount, and clients take turns.
 //
 // The caller must validate the request (mvcc::check). `owner` keeps the request's string views alive. A serializable
 // request may complete synchronously.
@@ -56,6 +56,7 @@ class ReadBudget {
     bool paged = false;            // it also needs one of the kPagedRangesMax cursors
     std::function<bool()> wanted;  // returns false once the client has canceled
     Done resume;  // Called with OK once the bytes are reserved. wait() may call it at once with an error.
+    ClientId client = {};
   };
   struct Stats {
     uint64_t bytes_max = 0, bytes = 0;
@@ -83,7 +84,7 @@ class Reads {
   std::optional<Status> range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                   mvcc::RangeResult& result);
   void range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
-                   std::function<bool()> wanted = {});
+                   std::function<bool()> wanted = {}, const ClientId& client = {});
   // Combines range_now() and range_later(). `wanted`, if set, is checked between pages to stop a canceled read.
   void range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
              std::function<bool()> wanted = {});
@@ -91,9 +92,10 @@ class Reads {
     range(state::Caller(), std::move(owner), request, std::move(done), std::move(wanted));
   }
   void read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done,
-                std::function<bool()> wanted = {});
+                std::function<bool()> wanted = {}, const ClientId& client = {});
   // Streams a range in chunks at one revision. The sink must live until on_end() or close_range() is called.
-  uint64_t open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink);
+  uint64_t open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink,
+                      const ClientId& client = {});
   void resume_range(uint64_t id);
   void close_range(uint64_t id);
 
@@ -105,7 +107,12 @@ class Reads {
   void count_too_large() { ++replica_.stats.responses_too_large; }
   bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
 
-  void begin_iteration() { reads_of_iteration_ = 0; }
+  void begin_iteration() {
+    reads_of_iteration_ = 0;
+    work_of_iteration_ = 0;
+  }
+  void take_turns();  // called once per loop iteration
+  size_t waiting_for_turn() const { return turns_.size(); }
   void fail_all(const Status& reason);
   void before_state_replaced();  // called before a received snapshot replaces the member's data
   size_t fetches_waiting() const { return fetcher_.waiting(); }  // queued reads of values from disk
@@ -119,6 +126,7 @@ class Reads {
     RangeDone done;
     std::function<bool()> wanted;
     io::Nanos since = 0;  // start of the call; unused for streams, whose duration depends on the client
+    ClientId sender = {};
   };
   struct Job;
   struct RangeJob;
@@ -136,6 +144,9 @@ class Reads {
   void page_range(std::shared_ptr<RangeJob> job);
   void stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page);
   void finish_range_job(std::shared_ptr<RangeJob> job, const Status& status);
+  bool has_turn(Job& job) const;
+  void wait_for_turn(const Job& job, size_t cost, std::function<void()> resume);
+  void continue_with_next_page(std::shared_ptr<RangeJob> job);
   void run_txn(std::shared_ptr<TxnJob> job);
   void finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const mvcc::TxnResult* result);
   void fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done);
@@ -152,6 +163,8 @@ class Reads {
   ReadBudget* budget_ = nullptr;
   Fetcher fetcher_{replica_};
   size_t paged_ranges_ = 0;
+  FairQueue<std::function<void()>> turns_;
+  size_t work_of_iteration_ = 0;  // in bytes
   std::map<uint64_t, std::shared_ptr<RangeJob>> range_jobs_;
   // A pool of active and reusable calls. Thousands are allocated and freed at once, more than malloc caches.
   std::deque<RangeCall> range_calls_;

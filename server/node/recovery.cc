@@ -173,6 +173,7 @@ void Replica::restore_raft(storage::RecoveredLog recovered, Bytes forced_change)
   options.uncommitted_bytes_max = plan.share(32, options.uncommitted_bytes_max);
   raft::Restored restored;
   restored.hard_state = recovered.hard_state;
+  if (config.import.move_etcd_files) etcd_hard_state = recovered.hard_state;
   restored.applied = state_.applied();
   restored.config = state_.configuration();
   restored.log_start = recovered.start - 1;

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/lifetime.h"
@@ -70,6 +71,9 @@ class Replica {
     stats.request.observe(operation, succeeded, static_cast<double>(now() - since) / 1e9);
   }
 
+  // Call this before writing a vote, an entry or a snapshot. Returns false after a fatal error.
+  bool move_etcd_files();
+
   // Stops the member with a fatal error. Only the first error is reported.
   void fatal(const Status& reason);
   bool failed() const { return failed_; }
@@ -96,6 +100,10 @@ class Replica {
     return unavailable("fairlead: this cluster does not serve clients until its role is confirmed")
         .with_reason("ROLE_GATED");
   }
+
+  // Set as long as etcd can start on this data directory. It is the term and vote that this process started with.
+  std::optional<raft::HardState> etcd_hard_state;
+  bool recently_imported = config.import.is_recent;
 
   bool leaving = false;   // removed from the cluster
   bool stopping = false;  // new requests are refused

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "base/text.h"
+#include "server/io/files.h"
 
 namespace fairlead::node {
 namespace {
@@ -32,16 +33,7 @@ std::string name(const peer::Start& start) { return std::to_string(start.counter
 }  // namespace
 
 Status StartGuard::write_file(io::Disk& disk, const std::string& dir, const std::string& bytes) {
-  const std::string path = dir + std::string(peer::kStartsFile);
-  const std::string temporary = path + ".tmp";
-  if (disk.exists(temporary)) RETURN_IF_ERROR(disk.remove(temporary));
-  {
-    ASSIGN_OR_RETURN(auto file, disk.open(temporary, io::OpenMode::kCreate));
-    RETURN_IF_ERROR(file->write_at(0, bytes));
-    RETURN_IF_ERROR(file->sync());
-  }
-  RETURN_IF_ERROR(disk.rename(temporary, path));
-  return disk.sync_dir(dir);
+  return io::replace_file(disk, dir + std::string(peer::kStartsFile), bytes);
 }
 
 Result<std::unique_ptr<StartGuard>> StartGuard::open(const io::World& world, const std::string& dir, MemberId self,

@@ -104,8 +104,10 @@ void Watches::deliver() {
     auto it = sinks_.find(batch.stream);
     if (it == sinks_.end()) continue;
     it->second->on_batch(batch);
-    events += batch.events.size();
-    for (const mvcc::WatchMessage& m : batch.messages) ++sent[kind_of(m)];
+    for (const mvcc::WatchMessage& m : batch.messages) {
+      ++sent[kind_of(m)];
+      events += m.events_end - m.events_begin;
+    }
   }
   count_sends(static_cast<double>(replica_.now_precise() - began) / io::kSecond, sent, events);
 }

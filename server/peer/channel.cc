@@ -181,6 +181,10 @@ bool Channel::parse_frame() {
   if (large_body_ && large_body_end_ < large_body_->capacity()) return false;
   std::string_view rest = std::string_view(in_).substr(in_offset_, in_end_ - in_offset_);
   if (rest.size() < kPrefixBytes) return false;
+  if (!hello_seen_ && rest.starts_with("HTTP/"))
+    return close(failed_precondition("the peer speaks etcd's protocol, which Fairlead does not: replace etcd on that "
+                                     "member too, or check its peer URL if it does not run etcd")),
+           false;
   auto head_size = load_fixed<uint32_t>(rest.data());
   auto body_size = load_fixed<uint32_t>(rest.data() + 4);
   auto type = load_fixed<uint32_t>(rest.data() + 12);

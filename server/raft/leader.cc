@@ -347,7 +347,8 @@ MemberId Raft::transfer_candidate(const std::vector<MemberId>& excluded) const {
     return std::binary_search(connected_.begin(), connected_.end(), peer.id);
   };
   const auto rank = [&](const Progress& peer) {
-    return std::tuple(is_connected(peer), peer.silent_ticks <= kQuietHeartbeatsMax * options_.heartbeat_ticks, peer.match);
+    return std::tuple(is_connected(peer), peer.silent_ticks <= kQuietHeartbeatsMax * options_.heartbeat_ticks,
+                      peer.match);
   };
   for (const Progress& peer : self->peers) {
     if (peer.learner || peer.lost || !(peer.active || is_connected(peer)) || std::ranges::count(excluded, peer.id) != 0)

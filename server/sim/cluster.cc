@@ -11,9 +11,13 @@ class DelayedWorkers final : public io::Workers {
  public:
   DelayedWorkers(const io::World& world, std::function<io::Nanos()> delay) : world_(world), delay_(std::move(delay)) {}
 
-  void run(std::function<void()> work, std::function<void()> done) override { world_.workers->run(std::move(work), std::move(done)); }
+  void run(std::function<void()> work, std::function<void()> done) override {
+    world_.workers->run(std::move(work), std::move(done));
+  }
   void run_background(std::function<void()> work, std::function<void()> done) override {
-    world_.loop->add_timer(world_.loop->now() + delay_(), [this, work = std::move(work), done = std::move(done)] { world_.workers->run_background(work, done); });
+    world_.loop->add_timer(world_.loop->now() + delay_(), [this, work = std::move(work), done = std::move(done)] {
+      world_.workers->run_background(work, done);
+    });
   }
 
  private:
@@ -166,7 +170,10 @@ void Cluster::open(size_t member, const io::World& world) {
   m.tap = std::make_unique<peer::MessageTap>(world, 2380, std::bind_front(&Cluster::disturb, this, member));
   m.world.net = m.tap.get();
   if (background_delay)
-    m.world.workers = delayed_workers_.emplace_back(std::make_unique<DelayedWorkers>(world, std::bind_front(background_delay, member))).get();
+    m.world.workers =
+        delayed_workers_
+            .emplace_back(std::make_unique<DelayedWorkers>(world, std::bind_front(background_delay, member)))
+            .get();
   server_member::Settings settings;
   settings.node = config_of(member);
   settings.api.auth.bcrypt_cost = 4;

@@ -1,6 +1,8 @@
 // Applies each kind of entry to the State. Entries are validated before they are committed, so a malformed one is a
 // bug.
 
+#include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -8,6 +10,9 @@
 #include "base/codec.h"
 #include "base/failpoint.h"
 #include "base/planted.h"
+#include "server/mvcc/first_key.h"
+#include "server/mvcc/index_reader.h"
+#include "server/state/prefetch.h"
 #include "server/state/state.h"
 
 namespace fairlead::state {
@@ -42,6 +47,22 @@ EntryKind append_command_payload(std::string& out, const Caller& caller, const m
   }
   mvcc::append_command(out, command);
   return caller.anonymous() ? kEntryCommand : kEntryAs;
+}
+
+void prefetch_keys(const mvcc::Keyspace& keyspace, const raft::Entries& entries, size_t from) {
+  std::array<std::string_view, kPrefetchEntries> keys;
+  size_t count = 0;
+  for (size_t i = from; i < std::min(entries.size(), from + keys.size()); ++i) {
+    const bool has_caller = is_of_kind(kEntryAs, entries[i]);
+    if (!has_caller && !is_of_kind(kEntryCommand, entries[i])) continue;
+    Reader in(envelope_of(entries[i].data.view()).payload);
+    if (has_caller) {
+      (void)in.fixed<uint8_t>();
+      (void)read_caller(in);
+    }
+    keys[count++] = mvcc::first_key(in.rest());
+  }
+  if (count > 1) mvcc::IndexReader(keyspace).prefetch(std::span(keys).first(count));
 }
 
 std::string auth_payload(const Caller& caller, const AuthChange& change) {

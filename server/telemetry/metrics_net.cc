@@ -99,8 +99,8 @@ void add_clients(Page& page, const net::ServerStats& s) {
   page.counter("fairlead_connections_dropped_total",
                "Client connections closed for exceeding a limit or sending an invalid frame.",
                number(s.connections_dropped));
-  page.counter("fairlead_requests_delayed_total",
- "Times that flow control made a large request wait for earlier ones.", number(s.requests_delayed));
+  page.counter("fairlead_requests_delayed_total", "Times that flow control made a large request wait for earlier ones.",
+               number(s.requests_delayed));
   page.gauge("fairlead_send_queue_bytes", "Response bytes not yet written to a socket.", number(s.queued_bytes));
 }
 

@@ -19,11 +19,12 @@ STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
 DISCOVERY_SERVICE = "server/discovery_service"
+AUDIT, LIMITS = "server/audit", "server/limits"
 DIAGNOSIS, CONSOLE = "server/diagnosis", "server/console"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
 SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, API_V2,
-          DISCOVERY_SERVICE, CONSOLE, SERVER_MEMBER]
+          AUDIT, LIMITS, DISCOVERY_SERVICE, CONSOLE, SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 CONTROLLER, APISERVER = "operator/controller", "operator/apiserver"
@@ -60,11 +61,13 @@ LAYERS = {
     DIAGNOSIS: ["proto"],
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
-    API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
+    AUDIT: [IO],
+    LIMITS: [TELEMETRY, NODE, IO, STATE, MVCC],
+    API: [AUDIT, LIMITS, IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API_V2: [NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC],
     DISCOVERY_SERVICE: [API, API_V2, TELEMETRY, NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC, "proto"],
-    CONSOLE: [API, DIAGNOSIS, GATEWAY, TELEMETRY, NODE, NET, IO, STATE, MVCC, "proto"],
-    SERVER_MEMBER: [CONSOLE, DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
+    CONSOLE: [API, AUDIT, DIAGNOSIS, GATEWAY, TELEMETRY, NODE, NET, IO, STATE, MVCC, "proto"],
+    SERVER_MEMBER: [AUDIT, LIMITS, CONSOLE, DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
     DISCOVERY: [NET, TLS, IO, REAL, DNS, "proto"],
     PROXY_COMMON: [NET, TLS, IO, "proto"],
     LEASING: [PROXY_COMMON, NET, IO, "proto"],
@@ -99,7 +102,7 @@ LAYERS = {
     ARCHIVE: [BACKUP, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
     CLI: [BACKUP, BOLT, "proto"],
     CLIENT: [CLI, DIAGNOSIS, HTTP, X509, DNS, "proto"],
-    DOCTOR: [CLIENT, CLI, DIAGNOSIS, HTTP, "proto"],
+    DOCTOR: [CLIENT, CLI, CONFIG, DIAGNOSIS, HTTP, "proto"],
     SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, BACKUP_KEY, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],

@@ -30,6 +30,8 @@ Answer is_live_source(const ClusterStatus& source, const ClusterStatus& standby,
 
 Answer member_accepts_writes(replicator::Environment& env, const ClientOptions& member, const ClusterStatus& standby) {
   constexpr int64_t kElectionMs = 6000, kPauseMs = 200;
+  // A member that is distant or busy must not count as lost. A TLS handshake alone takes several round trips.
+  constexpr std::chrono::seconds kProbeTimeout{8};
   const std::string& endpoint = member.endpoints.front();
   GrpcConnection connection("source", member);
   AnySource source(env, connection, {.drop_v2 = true});
@@ -38,7 +40,7 @@ Answer member_accepts_writes(replicator::Environment& env, const ClientOptions& 
     const Result<ClusterStatus> status = source.status();
     if (status.is_ok()) return is_live_source(*status, standby, endpoint);
     if (!replicator::is_retryable(status.status())) return Answer::unknown(message_of(status.status()));
-    const EndpointState state = probe_endpoints(member).front();
+    const EndpointState state = probe_endpoints(member, kProbeTimeout).front();
     if (state.kind == EndpointState::kUnreachable) return Answer::no("");
     if (state.kind == EndpointState::kMisconfigured) return Answer::unknown(endpoint + ": " + state.reason);
     // The other members may be replacing a leader that hangs.

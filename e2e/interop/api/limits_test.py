@@ -323,7 +323,7 @@ def test_pings(work):
 
 
 def test_snapshots_at_a_time(member):
-    """Eight streams of a snapshot that nobody reads; the ninth waits. etcd has no limit."""
+    """The client opens eight snapshot streams and does not read them, so the ninth waits. etcd has no limit."""
     for n in range(4):
         wait_for("a put", lambda: ask(member, KV + "Put", put(f"big{n}", 700_000)) == (OK, ""))
     with Connection(member.port) as c:

@@ -486,6 +486,16 @@ def test_users(work, member):
     wait_for("the event", lambda: as_user("u:pw", "put", "mine", "3") and "mine" in watch.log())
 
 
+def test_the_cache_does_not_outlive_a_permission(work, member):
+    proxy = Proxy(work, member.address)
+    member.put("secret", "1")
+    member.call("auth/user/add", {"name": "root", "password": "pw"})
+    member.call("auth/user/grant", {"user": "root", "role": "root"})
+    assert ctl(proxy.address, "get", "secret", "--consistency=s").stdout == "secret\n1\n"
+    member.call("auth/enable")
+    wait_for("the denial", lambda: "user name is empty" in ctl(proxy.address, "get", "secret", "--consistency=s", code=None).stderr)
+
+
 # ---- TLS
 
 def test_tls_to_the_cluster(work, certs, kind):

@@ -46,9 +46,9 @@ def put_error(member, key="more", value="1"):
 
 def fill(member, value_size, limit):
     """Overwrites one key until the write is rejected, and returns the number of bytes accepted."""
-    body, sent = {"key": b64("filler"), "value": b64(os.urandom(value_size))}, iter(range(0, limit, value_size))
+    sent = iter(range(0, limit, value_size))
     with pytest.raises(CallError, match="database space exceeded"):
-        send_many(member, "kv/put", (body for _ in sent))
+        send_many(member, "kv/put", ({"key": b64("filler"), "value": b64(os.urandom(value_size))} for _ in sent))
     return next(sent, limit) - value_size
 
 

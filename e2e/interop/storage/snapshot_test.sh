@@ -175,7 +175,7 @@ etcd_directory_is_taken_over() {
   dump_data >"$work/look.took"
   diff "$work/look.taken" "$work/look.took"
   $ctl member list | diff "$work/members.taken" -
-  [ "$sums" = "$(cd "$work/taken.data/member" && find . -type f -exec sha256sum {} + | sort)" ]
+  [ "$sums" = "$(cd "$work/taken.data/etcd-before-import/member" && find . -type f -exec sha256sum {} + | sort)" ]
   $ctl put after import
   kill -KILL "$last_pid"
   wait "$last_pid" 2>/dev/null || true

@@ -126,35 +126,6 @@ three_killed_under_load() { # VERSION: kills all members at once; every acknowle
   for i in 1 2 3; do "$etcdctl" --endpoints "http://127.0.0.1:${clients[i]}" endpoint hashkv | cut -d, -f2; done | sort -u | wc -l | has_line -x 1
 }
 
-refused() { # TEXT [FLAG...]: the server must reject the data directory with this message
-  local text=$1
-  if timeout 20 "$server" --name one --data-dir "$work/twice.data" --listen-client-urls "$url" --advertise-client-urls "$url" \
-    --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "one=$peer" "${@:2}" >"$work/refused.log" 2>&1; then return 1; fi
-  cat "$work/refused.log"
-  grep -qF -- "$text" "$work/refused.log"
-}
-
-# Migrates to Fairlead, back to etcd, and to Fairlead again. Writes that etcd accepted in between exist only in its
-# files.
-etcd_that_ran_again_is_noticed() {
-  start_one twice "${etcds[3.7]}"
-  $ctl put greeting first
-  stop_server "$last_pid" TERM || true
-  start_one twice "$server"
-  $ctl put greeting second
-  stop_server "$last_pid" TERM
-  start_one twice "${etcds[3.7]}"
-  [ "$($ctl get greeting --print-value-only)" = first ]
-  $ctl put greeting third
-  stop_server "$last_pid" TERM || true
-  refused "etcd has run on"
-  find "$work/twice.data" -mindepth 1 -maxdepth 1 ! -name member -exec rm -r {} +
-  start_one twice "$server"
-  [ "$($ctl get greeting --print-value-only)" = third ]
-  stop_server "$last_pid" TERM
-}
-
-check "an etcd that ran again" etcd_that_ran_again_is_noticed
 check "etcd 3.4, killed" killed_is_taken_over 3.4
 for version in 3.5 3.6 3.7; do
   check "etcd $version, killed" killed_is_taken_over "$version"

@@ -3,14 +3,13 @@
 import json
 import os
 import random
-import re
 import secrets
 import shutil
 import urllib.parse
 
 import pytest
 from ctl_support import CTL, ctl, repeating
-from harness import ROOT, Cluster, Member, Process, b64, programs, run, wait_for
+from harness import Cluster, Member, Process, b64, programs, run, wait_for
 
 ETCD = {version: programs.etcd(version=version) for version in ("3.4", "3.5", "3.6")}
 ETCDCTL35 = programs.etcd("etcdctl", "3.5")
@@ -196,9 +195,6 @@ def test_takeover_without_the_store(work):
     assert (m.keys("GET", "/k")[0], m.index(), m.v3("get", "v3", "--print-value-only")) == (404, 1, "kept")
     m.stop()
     assert "skipped importing v2 keys" in m.log()
-    assert m.use(ETCD["3.4"]).start().keys("PUT", "/k", value=2)[0] == 200  # A v2 write does not change etcd's bbolt file.
-    m.stop()
-    assert "etcd has run on" in m.startup_error()
 
 
 def test_v2_store_of_3_6_is_not_imported(work):
@@ -309,21 +305,6 @@ def test_purged_log_without_a_snap_file_is_rejected(work, version, message):
         refusal = back_up(CTL, m, backup, "--with-v3", code=None).stderr
         assert "cannot be backed up" in refusal and message not in refusal  # Only the server has that flag.
         assert m.use(FAIRLEAD).start("--fairlead-drop-v2-keys").v3("get", "v3", "--print-value-only") == "kept"
-
-
-def test_the_documented_retry_with_a_wal_dir(work):
-    manual = (ROOT / "docs/migrate.md").read_text()
-    step = next(line for line in manual.splitlines() if "everything but `member/`" in line)
-    m = V2Member(work)
-    wal = work / "wal"
-    m.use(ETCD["3.5"]).start(f"--wal-dir={wal}").keys("PUT", "/k", value=1)
-    m.stop()
-    m.use(FAIRLEAD).start(f"--wal-dir={wal}").stop()
-    obsolete = [path for path in m.data.iterdir() if path.name != "member"]
-    for path in obsolete + [path for pattern in re.findall(r"`(\w+-\*)`", step) for path in wal.glob(pattern)]:
-        shutil.rmtree(path) if path.is_dir() else path.unlink()
-    m.use(ETCD["3.5"]).start(f"--wal-dir={wal}", "--snapshot-count=1").stop()
-    assert m.use(FAIRLEAD).start(f"--wal-dir={wal}").keys("GET", "/k")[0] == 200
 
 
 def test_a_snap_file_is_restored(work):

@@ -1,4 +1,4 @@
-// A thread pool for DNS lookups: run() calls `work` on a pool thread, then `done` on the event loop. A lookup can block
+// A thread pool for DNS lookups, and for files outside the data directory: run() calls `work` on a pool thread, then `done` on the event loop. A lookup can block
 // for a minute if the DNS servers do not respond, and must not delay storage, other lookups or shutdown. If the pool is
 // destroyed during a lookup, that thread exits later and `done` is not called.
 //

@@ -141,7 +141,8 @@ uint64_t memory_max_bytes(const std::string& own_groups, const std::string& moun
 DescriptorLimits descriptor_limits() {
   constexpr uint64_t kReserveMax = 4096;
   rlimit limit{};
-  const uint64_t all = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? std::min<uint64_t>(limit.rlim_cur, INT32_MAX) : INT32_MAX;
+  const uint64_t all =
+      getrlimit(RLIMIT_NOFILE, &limit) == 0 ? std::min<uint64_t>(limit.rlim_cur, INT32_MAX) : INT32_MAX;
   const uint64_t reserve = std::min(all / 4, kReserveMax);
   return {.clients = all - reserve, .accepted = all - reserve / 2};
 }

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "base/url.h"
+#include "server/io/files.h"
 
 namespace fairlead::server {
 namespace {
@@ -35,21 +36,8 @@ Result<proxy::Membership> decode(const std::string& text) {
   return out;
 }
 
-Result<std::string> read_text(io::Disk& disk, const std::string& path) {
-  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
-  std::string text(kFileBytesMax, '\0');
-  ASSIGN_OR_RETURN(const size_t size, file->read_at(0, text));
-  return text.substr(0, size);
-}
-
 Status replace_file(io::Disk& disk, const std::string& data_dir, const std::string& text) {
-  const std::string path = ProxyDirectory::file_in(data_dir), next = path + ".tmp";
-  if (disk.exists(next)) RETURN_IF_ERROR(disk.remove(next));
-  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(next, io::OpenMode::kCreate));
-  RETURN_IF_ERROR(file->write_at(0, text));
-  RETURN_IF_ERROR(file->sync());
-  RETURN_IF_ERROR(disk.rename(next, path));
-  RETURN_IF_ERROR(disk.sync_dir(data_dir + "/proxy"));
+  RETURN_IF_ERROR(io::replace_file(disk, ProxyDirectory::file_in(data_dir), text));
   return disk.sync_dir(data_dir);
 }
 
@@ -61,7 +49,7 @@ Result<std::unique_ptr<ProxyDirectory>> ProxyDirectory::open(const io::World& wo
   ASSIGN_OR_RETURN(out->lock_, world.disk->lock(data_dir + "/proxy/lock"));
   const std::string path = file_in(data_dir);
   if (!world.disk->exists(path)) return out;
-  ASSIGN_OR_RETURN(out->written_, read_text(*world.disk, path));
+  ASSIGN_OR_RETURN(out->written_, io::read_head(*world.disk, path, kFileBytesMax));
   Result<proxy::Membership> stored = decode(out->written_);
   if (!stored.is_ok())
     return failed_precondition(path + " is damaged: " + std::string(stored.status().message()) +

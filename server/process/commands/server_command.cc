@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <fstream>
 
 #include "base/build_info.h"
 #include "base/text.h"
@@ -15,18 +16,20 @@
 #include "server/bootstrap/rebootstrap.h"
 #include "server/config/options.h"
 #include "server/failpoints/failpoints.h"
-#include "server/import/takeover.h"
+#include "server/identity/passwords.h"
 #include "server/io/memory.h"
 #include "server/io/real/process_stats.h"
 #include "server/io/real/thread.h"
 #include "server/io/real/watchdog.h"
 #include "server/io/real/world.h"
+#include "server/limits/limits_file.h"
 #include "server/member/member.h"
-#include "server/mvcc/lease.h"
 #include "server/node/autocompact.h"
 #include "server/node/memory_plan.h"
 #include "server/node/node.h"
 #include "server/process/allocator.h"
+#include "server/process/commands/drop_in_warnings.h"
+#include "server/process/commands/etcd_swap.h"
 #include "server/process/commands/proxy_mode.h"
 #include "server/process/environment.h"
 #include "server/process/exit_reason.h"
@@ -41,7 +44,7 @@ namespace {
 
 constexpr io::Nanos kTrimInterval = 5 * io::kSecond;
 constexpr uint64_t kMemoryPerThreadCache = 512 << 20;  // An I/O thread's allocator cache is never trimmed.
-constexpr int kExitBadUsage = 2;     // as etcd
+constexpr int kExitBadUsage = 2;                       // as etcd
 
 Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   std::vector<std::string> outputs = split_items(o.log_outputs);
@@ -56,6 +59,21 @@ Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   return std::make_shared<io::LogSink>(std::move(sink));
 }
 
+// The file may be a pipe. A line ending is not part of the password.
+Result<std::string> read_root_password(const std::string& path) {
+  if (path.empty()) return std::string();
+  const std::string flag = "--fairlead-root-password-file: ";
+  std::ifstream file(path);
+  if (!file) return io_error(flag + "cannot read " + path, errno);
+  std::string password(identity::kPasswordBytesMax + 3, '\0');
+  file.read(password.data(), static_cast<std::streamsize>(password.size()));
+  password.resize(static_cast<size_t>(file.gcount()));
+  if (password.ends_with('\n')) password.resize(password.size() - (password.ends_with("\r\n") ? 2 : 1));
+  if (password.empty() || password.size() > identity::kPasswordBytesMax || password.find('\0') != std::string::npos)
+    return invalid_argument(flag + path + " must contain a password of 1 to 72 bytes, without NUL bytes");
+  return password;
+}
+
 // Runs a member: sets up TLS, imports data and runs discovery, then handles signals, systemd and the watchdog.
 class ServerProcess {
  public:
@@ -64,7 +82,7 @@ class ServerProcess {
     world_->logger().install_check_handler();
   }
 
-  // The member starts inside this call, or later on the loop if discovery needs the network first.
+  // The member starts inside this call, or later on the loop after an import or if discovery needs the network.
   Status start() {
     ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->lookups(), options_));
     tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
@@ -74,6 +92,11 @@ class ServerProcess {
     ASSIGN_OR_RETURN(settings_.auto_compaction,
                      node::parse_auto_compaction(options_.auto_compaction_mode, options_.auto_compaction_retention));
     settings_.primary_gate_file = options_.fairlead_primary_gate_file;
+    settings_.limits_file = options_.fairlead_limits_file;
+    if (!settings_.limits_file.empty())
+      RETURN_IF_ERROR(limits::read_limits_file(*w_.disk, settings_.limits_file).status());
+    ASSIGN_OR_RETURN(settings_.audit, audit_options(options_));
+    settings_.blocking_workers = &world_->lookups();
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
     ASSIGN_OR_RETURN(settings_.listeners, listeners(options_, *tls_));
@@ -83,17 +106,13 @@ class ServerProcess {
     RETURN_IF_ERROR(server_member::check_addresses(world_->net(), settings_.listeners));
     check_permission(config.data_dir);
     if (config.quota_bytes < 0) w_.log->info("disabled backend quota", {{"quota-size-bytes", config.quota_bytes}});
-    RETURN_IF_ERROR(import_data(config));
+    ASSIGN_OR_RETURN(settings_.root_password, read_root_password(options_.fairlead_root_password_file));
+    if (settings_.root_password.empty()) warn_of_unused_root_password(*w_.log, environment);
     RETURN_IF_ERROR(rebootstrap(w_, options_, config).status());
-    Status outcome;
-    inside_start_ = true;
-    bootstrap_->run(std::move(config), [this, &outcome](Result<node::Config> found) {
-      Status s = found.is_ok() ? start_member(std::move(*found)) : fall_back(found.status());
-      if (!inside_start_) return fail_late(s);
-      outcome = std::move(s);
-    });
-    inside_start_ = false;
-    return outcome;
+    ASSIGN_OR_RETURN(swap_, EtcdSwap::open(w_, options_, config, settings_.listeners));
+    if (!swap_->needs_import()) return bootstrap(std::move(config));
+    swap_->import([this, config](const Status& status) { fail_late(status.is_ok() ? bootstrap(config) : status); });
+    return {};
   }
 
   // Logs a fatal error, writes the exit reason and returns the exit code.
@@ -109,31 +128,22 @@ class ServerProcess {
         stop(signal_number == SIGTERM ? "received signal terminated" : "received signal interrupt");
       });
     world_->loop().run();
+    if (removed_) swap_->after_removal();
     return exit_code_;
   }
 
  private:
-  // Imports an etcd data directory in place.
-  Status import_data(node::Config& config) {
-    if (!import::is_etcd_directory(*w_.disk, config.data_dir))
-      return import::check_etcd_is_unchanged(w_, config.data_dir, config.log_dir);
-    w_.log->info("importing etcd's data", {{"data-dir", config.data_dir}});
-    // Bugs in several etcd releases let members diverge, which cannot be detected from a single directory.
-    if (!options_.given.contains("corrupt-check-time")) config.corrupt_check_interval = 10 * io::kSecond;
-    import::TakeOverArgs args;
-    args.dir = config.data_dir;
-    args.wal_dir = config.log_dir;
-    args.drop_v2_keys = options_.fairlead_drop_v2_keys;
-    args.lease_ttl_min = mvcc::min_ttl(config.election_timeout / io::kMillisecond);
-    ASSIGN_OR_RETURN(import::TakenOver report, import::take_over(w_, args));
-    w_.log->info("imported etcd's data; etcd's files are unchanged", {{"data-dir", config.data_dir},
-                                                                      {"revision", report.revision},
-                                                                      {"records", report.records},
-                                                                      {"leases", report.leases},
-                                                                      {"users", report.users},
-                                                                      {"keys-detached", report.keys_detached},
-                                                                      {"log-entries", report.entries}});
-    return {};
+  Status bootstrap(node::Config config) {
+    if (!w_.disk->exists(config.data_dir + "/manifest")) warn_of_etcd_data_elsewhere(w_, options_);
+    Status outcome;
+    inside_start_ = true;
+    bootstrap_->run(std::move(config), [this, &outcome](Result<node::Config> found) {
+      Status s = found.is_ok() ? start_member(std::move(*found)) : fall_back(found.status());
+      if (!inside_start_) return fail_late(s);
+      outcome = std::move(s);
+    });
+    inside_start_ = false;
+    return outcome;
   }
 
   Status fall_back(const Status& why) {
@@ -143,6 +153,8 @@ class ServerProcess {
   }
 
   Status start_proxy() {
+    if (!settings_.limits_file.empty() || !settings_.audit.path.empty())
+      return invalid_argument("a proxy has no limits file or audit log; set these flags on the members");
     proxy_ = std::make_unique<ProxyMode>(world_->world(), options_, *tls_);
     RETURN_IF_ERROR(proxy_->start(settings_.listeners, client_options(options_), *bootstrap_,
                                   [this](const Status& why) { fail_late(why); }));
@@ -155,12 +167,14 @@ class ServerProcess {
     const auto quota = config.quota_bytes == 0 ? static_cast<int64_t>(state::kQuotaDefaultBytes) : config.quota_bytes;
     log_settings(*w_.log, options_, quota, known.has_value());
     log_deprecated_flags(*w_.log, options_);
+    swap_->before_member_starts(options_, config);
     settings_.node = std::move(config);
     complete_settings(options_, settings_);
     add_debug(settings_.api.debug);
     start_io_threads();
     member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
     RETURN_IF_ERROR(member_->start(callbacks()));
+    swap_->after_member_started();
     member_->api().set_tls(
         {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
@@ -186,6 +200,7 @@ class ServerProcess {
 
   server_member::Callbacks callbacks() {
     server_member::Callbacks c;
+    c.before_serving = [this] { swap_->before_clients_are_served(); };
     c.on_ready = [this](const Status& status) {
       if (!status.is_ok()) return fail_late(status);
       notifier_.say("READY=1");
@@ -195,7 +210,11 @@ class ServerProcess {
       exit_code_ = 1;
       world_->loop().stop();
     };
-    c.on_stopping = [this](std::string_view reason) { report_stopping(reason); };
+    c.on_stopping = [this](std::string_view reason) {
+      node::Node& node = member_->node();
+      removed_ = reason == server_member::kReasonRemoved || node.state().is_removed(node.member_id());
+      report_stopping(reason);
+    };
     c.on_stopped = [this] { world_->loop().stop(); };
     return c;
   }
@@ -256,7 +275,7 @@ class ServerProcess {
 
   void stop(std::string_view reason) {
     if (member_) return member_->stop(reason);
-    report_stopping(reason);  // This is a proxy, or discovery has not finished.
+    report_stopping(reason);  // This is a proxy, or the import or discovery has not finished.
     world_->loop().stop();
   }
 
@@ -278,6 +297,7 @@ class ServerProcess {
   std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<Bootstrap> bootstrap_;
   std::unique_ptr<ProxyMode> proxy_;
+  std::unique_ptr<EtcdSwap> swap_;
   server_member::Settings settings_;  // until the member takes them
   std::unique_ptr<server_member::Member> member_;
   std::unique_ptr<io::Watchdog> watchdog_;  // destroyed before the listeners that it shares
@@ -285,6 +305,7 @@ class ServerProcess {
   bool trim_due_ = false;
   bool inside_start_ = false;
   bool stopping_ = false;
+  bool removed_ = false;
   int exit_code_ = 0;
 };
 

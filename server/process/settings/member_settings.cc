@@ -165,6 +165,19 @@ Result<node::Config> node_config(const Options& o) {
   return c;
 }
 
+Result<audit::Options> audit_options(const Options& o) {
+  for (const std::string name : {"events", "size", "strict"})
+    if (o.fairlead_audit_log.empty() && o.given.contains("fairlead-audit-log-" + name))
+      return invalid_argument("--fairlead-audit-log-" + name + " needs --fairlead-audit-log");
+  if (o.fairlead_audit_log_size_bytes < (1 << 20))
+    return invalid_argument("--fairlead-audit-log-size must be at least 1MiB");
+  const Result<audit::Events> events = audit::parse_events(o.fairlead_audit_log_events);
+  if (!events.is_ok())
+    return invalid_argument("--fairlead-audit-log-events: " + std::string(events.status().message()));
+  return audit::Options{o.fairlead_audit_log, static_cast<uint64_t>(o.fairlead_audit_log_size_bytes), *events,
+                        o.fairlead_audit_log_strict};
+}
+
 net::ServerOptions client_options(const Options& o) {
   net::ServerOptions s;
   s.measure_handling = o.metrics == "extensive";

@@ -10,6 +10,7 @@ namespace fairlead::server {
 
 Result<node::Config> node_config(const Options& o);
 Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls);
+Result<audit::Options> audit_options(const Options& o);
 net::ServerOptions client_options(const Options& o);
 
 // Fills in the settings of the APIs and the discovery service, and sizes caches and buffers from the memory of the

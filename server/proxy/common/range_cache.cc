@@ -29,9 +29,10 @@ bool ranges_meet(std::string_view key_a, std::string_view end_a, std::string_vie
   return before_end(key_a, key_b, end_b) && before_end(key_b, key_a, end_a);
 }
 
-RangeCache::Found RangeCache::find(std::string_view who, const etcdserverpb::RangeRequest& request, Bytes* answer) {
+RangeCache::Found RangeCache::find(std::string_view who, const etcdserverpb::RangeRequest& request, Bytes* answer,
+                                   int64_t not_before) {
   auto at = by_name_.find(name_of(who, request));
-  if (at == by_name_.end()) return Found::kNo;
+  if (at == by_name_.end() || at->second->added < not_before) return Found::kNo;
   if (request.revision() > 0 && request.revision() < compacted_) {
     erase(at->second);
     return Found::kCompacted;
@@ -42,12 +43,12 @@ RangeCache::Found RangeCache::find(std::string_view who, const etcdserverpb::Ran
 }
 
 void RangeCache::add(std::string_view who, const etcdserverpb::RangeRequest& request, const Bytes& answer,
-                     uint64_t since) {
+                     uint64_t since, int64_t now) {
   if (request.revision() <= 0 && since != writes_) return;
   if (answer.size() > kCacheAnswerBytesMax || (request.revision() > 0 && request.revision() < compacted_)) return;
   std::string name = name_of(who, request);
   if (auto old = by_name_.find(name); old != by_name_.end()) erase(old->second);
-  entries_.push_front({name, request.key(), request.range_end(), request.revision(), answer});
+  entries_.push_front({name, request.key(), request.range_end(), request.revision(), answer, now});
   bytes_ += entries_.front().cost();
   by_name_.emplace(std::move(name), entries_.begin());
   while (entries_.size() > kCacheEntriesMax || bytes_ > kCacheBytesMax) erase(std::prev(entries_.end()));

@@ -26,10 +26,12 @@ class RangeCache {
   enum class Found { kNo, kYes, kCompacted };
 
   // Of a serializable request; a linearizable one is never answered from here.
-  Found find(std::string_view who, const etcdserverpb::RangeRequest& request, Bytes* answer);
+  // It ignores an answer that was added before the time `not_before`.
+  Found find(std::string_view who, const etcdserverpb::RangeRequest& request, Bytes* answer, int64_t not_before = 0);
   // Of any request: its answer is one for the serializable request, too. `since`: writes() when the request was sent;
   // an answer that a write may have overtaken is not kept.
-  void add(std::string_view who, const etcdserverpb::RangeRequest& request, const Bytes& answer, uint64_t since);
+  void add(std::string_view who, const etcdserverpb::RangeRequest& request, const Bytes& answer, uint64_t since,
+           int64_t now = 0);
   uint64_t writes() const { return writes_; }
   // Answers that a write into this range may have changed. Called before the write is sent and when it has ended. Looks
   // at every answer.
@@ -45,6 +47,7 @@ class RangeCache {
     std::string key, range_end;
     int64_t revision = 0;
     Bytes answer;
+    int64_t added = 0;
     size_t cost() const { return name.size() + key.size() + range_end.size() + answer.size(); }
   };
   using Place = std::list<Entry>::iterator;

@@ -273,6 +273,10 @@ const std::string& Upstream::probe_id() const { return impl_->probe_id; }
 
 Upstream::ClientPtr Upstream::client() { return impl_->pick(); }
 
+bool Upstream::is_connected() const {
+  return std::ranges::any_of(impl_->connections, [](const auto& c) { return c->client && c->client->ready(); });
+}
+
 uint64_t Upstream::when_ready(std::function<void(const Status&, ClientPtr)> then) {
   uint64_t id = impl_->wait(std::move(then), 0);
   std::weak_ptr<Impl> weak = impl_;

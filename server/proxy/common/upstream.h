@@ -73,6 +73,7 @@ class Upstream {
   void cancel(uint64_t id);  // `done` is not called; unknown or finished: no effect
   // A connection to open streams on; null: no endpoint is there now. Keep it as long as the stream; see when_ready().
   ClientPtr client();
+  bool is_connected() const;  // to any endpoint
   // Runs once, when there is a connection, or with an error after kUpstreamWaitMax. Returns an id for cancel().
   uint64_t when_ready(std::function<void(const Status&, ClientPtr)> then);
 

@@ -52,7 +52,7 @@ GrpcProxy::GrpcProxy(const io::World& world, GrpcProxyOptions options)
                    ? nullptr
                    : std::make_unique<Leasing>(world_, upstream_, options_.name_space, options_.leasing_prefix,
                                                options_.leasing_limits)),
-      kv_(upstream_, name_space_, options_.ordering, leasing_.get()),
+      kv_(*world_.loop, upstream_, name_space_, options_.ordering, leasing_.get()),
       members_(world_, upstream_, watches_, name_space_, options_.members) {
   if (options_.log_calls) call_log_ = std::make_unique<CallLog>(world_);
 }

@@ -148,7 +148,11 @@ void KvProxy::range(net::CallRef call, const Bytes& bytes) {
   std::string who = who_asks(*call);
   if (request.serializable() && !ordering_) {
     Bytes answer;
-    RangeCache::Found found = cache_.find(who, request, &answer);
+    RangeCache::Found found = cache_.find(who, request, &answer, loop_.now() - kCacheAgeMax);
+    // As with etcd's proxy, the cache outlasts an outage. But a token may have expired.
+    const bool has_token = !call->metadata("token").empty() || !call->metadata("authorization").empty();
+    if (found == RangeCache::Found::kNo && !has_token && !upstream_.is_connected())
+      found = cache_.find(who, request, &answer);
     ++(found == RangeCache::Found::kNo ? stats_.cache_misses : stats_.cache_hits);
     if (found == RangeCache::Found::kYes) return call->reply(answer);
     if (found == RangeCache::Found::kCompacted)
@@ -166,7 +170,7 @@ void KvProxy::range(net::CallRef call, const Bytes& bytes) {
         if (status.is_ok() && leasing_) leasing_->seen_revision(header_revision(reply));
         if (status.is_ok() && miss) leasing_->on_read(*miss, reply);
         bool fresh = original->revision() > 0 || header_revision(reply) >= written_;
-        if (status.is_ok() && !ordering_ && fresh) cache_.add(who, *original, reply, since);
+        if (status.is_ok() && !ordering_ && fresh) cache_.add(who, *original, reply, since, loop_.now());
         answer_as_is(c, status, std::move(reply));
       });
 }

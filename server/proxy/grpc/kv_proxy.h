@@ -22,6 +22,8 @@
 namespace fairlead::proxy {
 
 constexpr size_t kOrderAttemptsPerEndpoint = 5;  // as etcd
+// Only the cluster knows whether a caller may still read a key, so it is asked again after this time.
+constexpr io::Nanos kCacheAgeMax = 10 * io::kSecond;
 
 class KvProxy {
  public:
@@ -29,8 +31,8 @@ class KvProxy {
     uint64_t cache_hits = 0;
     uint64_t cache_misses = 0;
   };
-  KvProxy(Upstream& upstream, const Namespace& name_space, bool ordering, Leasing* leasing)
-      : upstream_(upstream), name_space_(name_space), ordering_(ordering), leasing_(leasing) {}
+  KvProxy(io::Loop& loop, Upstream& upstream, const Namespace& name_space, bool ordering, Leasing* leasing)
+      : loop_(loop), upstream_(upstream), name_space_(name_space), ordering_(ordering), leasing_(leasing) {}
   void add_routes(net::Router& router);
   RangeCache& cache() { return cache_; }
   const RangeCache& cache() const { return cache_; }
@@ -56,6 +58,7 @@ class KvProxy {
   void invalidate(const etcdserverpb::TxnRequest& request);
   void written(const Status& status, const Bytes& reply);
 
+  io::Loop& loop_;
   Upstream& upstream_;
   const Namespace& name_space_;
   const bool ordering_;

@@ -80,7 +80,7 @@ void GrpcProxy::health(bool of_proxy, net::HttpReplyPtr reply) {
   etcdserverpb::RangeRequest request;
   request.set_key("a");
   if (!name_space_.empty()) (void)name_space_.request(request);  // it has a key
-  UpstreamCall call{"/etcdserverpb.KV/Range", proto::serialize(request)};
+  UpstreamCall call{"/etcdserverpb.KV/Range", proto::serialize(request), {{"fairlead-health-check", "true"}}};
   call.deadline = world_.loop->now() + kHealthReadTimeout;
   call.repeatable = true;
   auto kept = std::make_shared<net::HttpReplyPtr>(std::move(reply));

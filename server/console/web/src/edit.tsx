@@ -43,7 +43,7 @@ async function compareAndSwap(name: Bytes, base?: KeyValue, value?: Bytes): Prom
 
 function failureText({ kind, message }: ApiError): string {
   if (kind === "disconnected" || kind === "unavailable") return `The result is unknown: ${message}. It is safe to try again.`;
-  if (message.includes("space exceeded")) return `Nothing was changed: ${message}. The overview explains how to free space.`;
+  if (message.includes("space exceeded")) return `Nothing was changed: ${message}. The overview and the usage page show what is full.`;
   return `Nothing was changed: ${kind === "login" ? "the session had expired. Try again" : message}.`;
 }
 

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { call, type KeyValue, type Session, useQuery } from "./api";
+import { AuthorProblems, authorCells, authorColumns, useAuthors } from "./authors";
 import { type Bytes, fromBase64, toArray, toBase64, toPrintableText } from "./bytes";
 import { badge, Card, code, Empty, Loaded, Pager, Table, Tabs } from "./components";
 import { undoChange } from "./draft";
@@ -48,12 +49,14 @@ async function loadDetails(name: Bytes, params: Params, previous?: Details): Pro
 
 function HistoryCard({ details: { history, newest }, params }: { details: Details; params: Params }): VNode {
   const { versions = [] } = history;
+  const authors = useAuthors(versions.map(({ revision }) => revision));
   const selected = params.rev ?? newest;
   const to = (text: string, rev?: string, diff?: string): VNode => <a href={link("keys", { ...params, rev, diff })}>{text}</a>;
   return (
     <Card title="History" actions={num(history.compact_revision) > 0 && <small>Compacted at revision {history.compact_revision}</small>}>
+      <AuthorProblems found={authors} />
       <Table
-        columns={["Revision", "Event", "Compare with"]}
+        columns={["Revision", "Event", ...authorColumns(authors), "Compare with"]}
         empty={<Empty title="No history" />}
         rows={versions.map(({ revision, deleted }, i) => [
           <span key="revision" class="row">
@@ -61,6 +64,7 @@ function HistoryCard({ details: { history, newest }, params }: { details: Detail
             {revision === selected && badge("shown", "accent")}
           </span>,
           deleted ? badge("delete", "fail") : "put",
+          ...authorCells(authors, revision),
           <span key="compare" class="row">
             {versions[i + 1] && to("previous", revision, versions[i + 1]?.revision)}
             {revision !== selected && to("the shown revision", params.rev, revision)}

@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type KeyGroup, type KeyList, useCall } from "./api";
 import { fromBase64, NO_BYTES, toBase64 } from "./bytes";
+import { RecentChanges } from "./changes";
 import { Breadcrumbs, badge, Card, Empty, Loaded, type PageProps, Pager, Search, SeparatorMenu } from "./components";
 import { ChangeDialog } from "./edit";
 import { keyText, leaseId, plural, size } from "./format";
@@ -64,6 +65,9 @@ export function KeysPage({ params, session }: PageProps): VNode {
         actions={
           <>
             <SeparatorMenu />
+            <a class="button" href={link("keys", { prefix, changes: "1" })}>
+              Changes
+            </a>
             {session.writable ? (
               <button type="button" onClick={() => setCreating(true)}>
                 New key
@@ -108,6 +112,8 @@ export function KeysPage({ params, session }: PageProps): VNode {
       <div class="details">
         {key ? (
           <KeyDetails key={key} name={key} params={params} session={session} />
+        ) : params.changes ? (
+          <RecentChanges params={params} session={session} />
         ) : (
           <div class="card">
             <Empty title="No key selected">Select a key to see its value and history. Press / to search.</Empty>

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { Activity } from "./activity";
 import { type KeyGroup, refresh, useCall } from "./api";
 import { type Bytes, fromBase64, NO_BYTES, toBase64 } from "./bytes";
-import { Breadcrumbs, Card, code, Empty, keyAnchor, Loaded, type PageProps, SeparatorMenu, Table, Tabs } from "./components";
+import { Breadcrumbs, Card, code, Empty, keyAnchor, Loaded, meter, type PageProps, SeparatorMenu, Table, Tabs } from "./components";
 import { count, keyText, num, plural, size } from "./format";
 import { keyLink, link, separator } from "./route";
 
@@ -12,7 +12,16 @@ const MEASURES = { Size: "bytes", Keys: "keys", Writes: "writes" } as const;
 type Measure = keyof typeof MEASURES;
 const measure = (group: KeyGroup, by: Measure): number => num(group[MEASURES[by]]) + (by === "Size" ? num(group.history_bytes) : 0);
 
+interface Quota {
+  prefix?: string;
+  bytes?: string;
+  keys?: string;
+  bytes_limit?: string;
+  keys_limit?: string;
+  report_only?: boolean;
+}
 interface Usage {
+  quotas?: Quota[];
   groups?: KeyGroup[];
   total: KeyGroup;
   seconds?: number;
@@ -86,6 +95,27 @@ function Groups({ usage: { groups, total, seconds }, prefix, by }: { usage: Usag
   );
 }
 
+function Quotas({ quotas }: { quotas: Quota[] }): VNode {
+  const usage = (used: string | undefined, limit: string | undefined, format: (value: number) => string): VNode | string => {
+    if (!limit) return format(num(used));
+    const share = num(used) / num(limit);
+    return meter(`${format(num(used))} of ${format(num(limit))}`, share, share >= 1 ? "fail" : share >= 0.8 ? "warn" : "");
+  };
+  return (
+    <Card title="Quotas">
+      <Table
+        columns={["Prefix", "Size with history", "Keys", "Mode"]}
+        rows={quotas.map((quota) => [
+          keyAnchor(fromBase64(quota.prefix), link("usage", { prefix: fromBase64(quota.prefix) })),
+          usage(quota.bytes, quota.bytes_limit, size),
+          usage(quota.keys, quota.keys_limit, count),
+          quota.report_only ? "report" : "enforce",
+        ])}
+      />
+    </Card>
+  );
+}
+
 function CompactionHint({ usage: { total, revision } }: { usage: Usage }): VNode | null {
   return num(total.history_bytes) < Math.max(2 ** 20, num(total.bytes) / 4) ? null : (
     <p class="notice accent">
@@ -128,6 +158,7 @@ export function UsagePage({ params, session }: PageProps): VNode {
           )}
         </Loaded>
       </Card>
+      {query.data?.quotas && <Quotas quotas={query.data.quotas} />}
       {session.admin ? (
         <Activity member={session.member} />
       ) : (

@@ -1,0 +1,257 @@
+// check migration: reports what would be refused, or behave differently, if a running etcd were replaced in place.
+#include <algorithm>
+#include <cstdio>
+#include <fstream>
+#include <map>
+#include <set>
+#include <sstream>
+
+#include "base/text.h"
+#include "base/units.h"
+#include "ctl/client/http_get.h"
+#include "ctl/doctor/etcd_settings.h"
+#include "ctl/doctor/screen.h"
+#include "ctl/doctor/verbs.h"
+
+namespace fairlead::ctl {
+namespace {
+
+constexpr size_t kLeasesSampled = 200;
+constexpr int64_t kShortLeaseSeconds = 10;
+constexpr std::chrono::minutes kHashTimeout{5};
+
+class MigrationCheck {
+ public:
+  explicit MigrationCheck(Context& context)
+      : context_(context), options_(client_options(context)), client_(options_, Client::Unconnected()) {}
+
+  Findings run() {
+    const EtcdSettings given = given_settings();
+    std::string token;
+    survey_ = take_survey(options_, {}, token);
+    client_.set_token(options_.token.empty() ? token : options_.token);
+    // This reports members that are down, a missing quorum and alarms.
+    for (Finding& finding : judge_service(survey_, Limits()))
+      if (finding.level != Level::kOk) add_service_finding(std::move(finding));
+    if (survey_.have_list) {
+      check_members();
+      check_hashes();
+      check_space();
+      check_leases();
+    }
+    check_settings(given);
+    return std::move(findings_);
+  }
+
+ private:
+  template <typename Service, typename Request, typename Reply>
+  grpc::Status ask(const MemberView& member,
+                   grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
+                   const Request& request, Reply* reply, std::chrono::nanoseconds timeout) {
+    return client_.call_member(member.endpoint, {timeout}, [&](const auto& channel, auto* context) {
+      return (*Service::NewStub(channel).*method)(context, request, reply);
+    });
+  }
+  std::chrono::nanoseconds timeout() const { return std::chrono::nanoseconds(options_.command_timeout_nanos); }
+
+  void add(const char* check, Level level, std::string member, std::string text, std::string advice = "") {
+    findings_.push_back({check, level, std::move(member), std::move(text), std::move(advice)});
+  }
+
+  void add_service_finding(Finding finding) {
+    // A full quota does not prevent the migration.
+    const bool is_space_alarm = finding.text.find("NOSPACE") != std::string::npos;
+    if (is_space_alarm || finding.check == "quota") finding.level = std::min(finding.level, Level::kWarn);
+    if (is_space_alarm)
+      finding.advice = "the alarm is imported, and Fairlead clears it once the data is below the quota again";
+    findings_.push_back(std::move(finding));
+  }
+
+  void check_members() {
+    std::set<std::string> versions;
+    for (const MemberView& member : survey_.members) {
+      if (member.member.name().empty())
+        add("members", Level::kWarn, member.name(), "was added but has never started, so it has no data to import",
+            "start it with etcd first, or remove it");
+      if (!member.answers) continue;
+      const std::string& version = member.status.version();
+      if (member.fairlead())
+        add("versions", Level::kOk, member.name(), "already runs Fairlead");
+      else
+        versions.insert(version.substr(0, version.find('.', version.find('.') + 1)));
+      if (member.status.downgradeinfo().enabled())
+        add("versions", Level::kWarn, member.name(), "has a downgrade in progress", "finish or cancel the downgrade");
+    }
+    for (const std::string& version : versions) check_version(version);
+    if (versions.size() > 1)
+      add("versions", Level::kWarn, "", "the members run different versions of etcd", "finish the upgrade first");
+    if (survey_.voters() % 2 == 0)
+      add("members", Level::kWarn, "", "the number of voters is even, so neither half would have a quorum half-way",
+          "replace all members at once");
+  }
+
+  void check_version(const std::string& version) {
+    if (version == "3.5" || version == "3.6" || version == "3.7")
+      add("versions", Level::kOk, "", "Fairlead imports the data directories of etcd " + version);
+    else if (version == "3.4")
+      add("versions", Level::kWarn, "", "etcd 3.4 cannot be replaced one member at a time",
+          "shut all members down gracefully before you start Fairlead");
+    else
+      add("versions", Level::kFail, "", "Fairlead does not import the data directories of etcd " + version,
+          "it imports those of etcd 3.4 to 3.7; migrate by a snapshot instead");
+  }
+
+  void check_hashes() {
+    std::vector<const MemberView*> voters;
+    for (const MemberView& member : survey_.members)
+      if (member.answers && !member.status.islearner()) voters.push_back(&member);
+    if (voters.size() < 2) return;
+    pb::HashKVRequest request;
+    request.set_revision(INT64_MAX);
+    for (const MemberView* member : voters)
+      request.set_revision(std::min(request.revision(), member->status.header().revision()));
+    std::map<uint32_t, std::string> names_by_hash;
+    std::set<int64_t> compact_revisions;
+    for (const MemberView* member : voters) {
+      pb::HashKVResponse reply;
+      const grpc::Status status =
+          ask<pb::Maintenance>(*member, &pb::Maintenance::Stub::HashKV, request, &reply, kHashTimeout);
+      if (!status.ok())
+        return add("hashes", Level::kUnknown, member->name(), "cannot hash its keys: " + short_error(status),
+                   "run this command again, as a user with the role root");
+      compact_revisions.insert(reply.compact_revision());
+      std::string& names = names_by_hash[reply.hash()];
+      names += (names.empty() ? "" : ", ") + member->name();
+    }
+    const std::string revision = "revision " + std::to_string(request.revision());
+    if (compact_revisions.size() > 1)
+      return add("hashes", Level::kUnknown, "", "a compaction ran during the check", "run this command again");
+    if (names_by_hash.size() == 1)
+      return add("hashes", Level::kOk, "", format_count(voters.size(), "member") + " have equal keys at " + revision);
+    std::string groups;
+    for (const auto& [hash, names] : names_by_hash) groups += (groups.empty() ? "" : " versus ") + names;
+    add("hashes", Level::kFail, "", "the members have different keys at " + revision + ": " + groups,
+        "replace the member that differs first, or Fairlead will raise a CORRUPT alarm");
+  }
+
+  void check_space() {
+    int64_t bytes = 0;
+    for (const MemberView& member : survey_.members) bytes = std::max(bytes, member.status.dbsizeinuse());
+    add("disk", Level::kOk, "",
+        "each member needs up to " + format_bytes(static_cast<uint64_t>(bytes)) +
+            " of free disk space, because etcd's files are kept; the free space was not checked");
+  }
+
+  void check_leases() {
+    const MemberView* leader = survey_.leader();
+    if (leader == nullptr) return;
+    pb::LeaseLeasesResponse all;
+    if (const grpc::Status status =
+            ask<pb::Lease>(*leader, &pb::Lease::Stub::LeaseLeases, pb::LeaseLeasesRequest(), &all, timeout());
+        !status.ok())
+      return add("leases", Level::kUnknown, "", "cannot list the leases: " + short_error(status));
+    int64_t shortest = INT64_MAX;
+    // etcd lists the leases that expire soonest first.
+    for (int i = 0; i < std::min<int>(all.leases_size(), kLeasesSampled); ++i) {
+      pb::LeaseTimeToLiveRequest request;
+      request.set_id(all.leases(i).id());
+      pb::LeaseTimeToLiveResponse reply;
+      if (ask<pb::Lease>(*leader, &pb::Lease::Stub::LeaseTimeToLive, request, &reply, timeout()).ok() &&
+          reply.grantedttl() > 0)
+        shortest = std::min(shortest, reply.grantedttl());
+    }
+    if (shortest == INT64_MAX) return;
+    const bool is_short = shortest <= kShortLeaseSeconds;
+    add("leases", is_short ? Level::kWarn : Level::kOk, "",
+        "the shortest lease that was seen has a TTL of " + std::to_string(shortest) + " s",
+        is_short ? "leases are kept, but clients give up a lease or lock whose TTL is shorter than the pause" : "");
+  }
+
+  EtcdSettings given_settings() const {
+    EtcdSettings settings;
+    if (!context_.args().empty() && context_.behind_separator() != 0)
+      fail(kExitBadArgs, "etcd's flags must follow --, as in `check migration -- --data-dir=/var/lib/etcd`");
+    settings.flags = context_.args();
+    if (!settings.flags.empty() && !settings.flags[0].starts_with('-'))
+      settings.flags.erase(settings.flags.begin());  // the name of the program
+    if (!context_.given("env-file")) return settings;
+    const std::string path = context_.text("env-file");
+    const std::ifstream file(path);
+    if (!file) fail(kExitBadArgs, "--env-file: cannot read " + path + ": " + errno_text());
+    std::ostringstream text;
+    text << file.rdbuf();
+    settings.variables = parse_environment_file(text.str());
+    return settings;
+  }
+
+  // etcd publishes its command line, but not its environment.
+  std::optional<std::vector<std::string>> fetch_flags(const MemberView& member) const {
+    const http::Response page = http_get(member.endpoint, "/debug/vars", options_.tls, timeout());
+    const nlohmann::json vars = nlohmann::json::parse(page.body, nullptr, false);
+    if (!vars.contains("cmdline") || !vars["cmdline"].is_array() || vars["cmdline"].empty()) return std::nullopt;
+    std::vector<std::string> flags;
+    for (const nlohmann::json& word : vars["cmdline"]) flags.push_back(word.is_string() ? word.get<std::string>() : "");
+    flags.erase(flags.begin());
+    return flags;
+  }
+
+  void add_settings_findings(const EtcdSettings& settings, const std::string& member) {
+    for (Finding& finding : check_etcd_settings(settings, member)) {
+      const auto same = std::ranges::find(findings_, finding.text, &Finding::text);
+      if (same == findings_.end())
+        findings_.push_back(std::move(finding));
+      else if (same->member != member)
+        same->member += ", " + member;
+    }
+  }
+
+  void check_settings(const EtcdSettings& given) {
+    if (!context_.args().empty()) return add_settings_findings(given, "");
+    const bool has_variables = context_.given("env-file");
+    bool checked = false;
+    for (const MemberView& member : survey_.members) {
+      if (!member.answers || member.fairlead()) continue;
+      const std::optional<std::vector<std::string>> flags = fetch_flags(member);
+      if (!flags) {
+        add("settings", Level::kUnknown, member.name(), "does not show its flags at /debug/vars",
+            "pass the member's flags after --");
+      } else if (!flags->empty() || has_variables) {
+        add_settings_findings({*flags, given.variables}, member.name());
+        checked = true;
+      }
+    }
+    if (has_variables && !checked) add_settings_findings(given, "");
+    if (!has_variables)
+      add("settings", checked ? Level::kOk : Level::kUnknown, "", "environment variables were not checked",
+          "if etcd has any ETCD_ variables, pass them with --env-file");
+  }
+
+  Context& context_;
+  ClientOptions options_;
+  Client client_;
+  Survey survey_;
+  Findings findings_;
+};
+
+void check_migration(Context& context) {
+  const Format format = screen_format(context);
+  const Findings findings = MigrationCheck(context).run();
+  print_report(findings, format);
+  if (count_findings(findings, Level::kFail) > 0) leave(kExitError);
+}
+
+}  // namespace
+
+void add_check_migration_verb(Command& check) {
+  check
+      .add("migration [options] [-- ETCD_FLAG...]", "Checks whether Fairlead can replace a running etcd in place",
+           check_migration)
+      .describe(
+          "Reports what Fairlead would refuse, or do differently, if it were started in place of the etcd members: "
+          "their versions, health, hashes, leases and settings. The command reads each member's flags from the member "
+          "itself, unless you pass flags after --.\n\nNothing is written to the cluster. Exits with 1 if there is an "
+          "error, and with 0 otherwise.")
+      .flag(Kind::kString, "env-file", "", "a file with etcd's environment variables, such as /etc/default/etcd");
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,126 @@
+#include "ctl/doctor/etcd_settings.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+
+#include "base/url.h"
+#include "server/config/options.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using diagnosis::Findings;
+using diagnosis::Level;
+using Variables = std::map<std::string, std::string>;
+
+Result<server::Options> parse(const std::vector<std::string>& flags, const Variables& variables) {
+  return server::parse_options(flags, [&](const std::string& name) {
+    const auto found = variables.find(name);
+    return found == variables.end() ? std::nullopt : std::optional(found->second);
+  });
+}
+
+// Keeps each flag together with its value. A negative number is a value.
+std::vector<std::vector<std::string>> group_flags(const std::vector<std::string>& words) {
+  std::vector<std::vector<std::string>> groups;
+  for (const std::string& word : words) {
+    const bool is_flag = word.size() > 1 && word[0] == '-' && (word[1] < '0' || word[1] > '9');
+    if (groups.empty() || is_flag) groups.emplace_back();
+    groups.back().push_back(word);
+  }
+  return groups;
+}
+
+class SettingsCheck {
+ public:
+  explicit SettingsCheck(std::string member) : member_(std::move(member)) {}
+
+  Findings run(const EtcdSettings& settings) {
+    EtcdSettings accepted;
+    for (const std::vector<std::string>& group : group_flags(settings.flags))
+      if (accepts(parse(group, {}))) accepted.flags.insert(accepted.flags.end(), group.begin(), group.end());
+    for (const auto& variable : settings.variables)
+      if (accepts(parse({}, {variable}))) accepted.variables.insert(variable);
+    const auto is_unreadable_file = [](const diagnosis::Finding& finding) { return finding.level == Level::kUnknown; };
+    if (std::ranges::any_of(findings_, is_unreadable_file)) return findings_;  // The file overrides all else.
+    Result<server::Options> options = parse(accepted.flags, accepted.variables);
+    if (!accepts(options)) return findings_;
+    if (const Status complete = server::complete_options(*options); !complete.is_ok()) refuse(complete);
+    note_differences(*options, settings.variables);
+    if (diagnosis::worst(findings_) == Level::kOk) add(Level::kOk, "Fairlead accepts all settings", "");
+    return findings_;
+  }
+
+ private:
+  bool accepts(const Result<server::Options>& options) {
+    if (!options.is_ok()) refuse(options.status());
+    return options.is_ok();
+  }
+
+  void refuse(const Status& why) {
+    const std::string text(why.message());
+    if (text.starts_with("open "))
+      return add(Level::kUnknown, "cannot read the configuration file: " + text,
+                 "run this command on the member's machine, or pass a copy after --, with --config-file");
+    add(Level::kFail, "Fairlead would not start: " + text, "remove or correct this setting before the migration");
+  }
+
+  void note_differences(const server::Options& options, const Variables& variables) {
+    for (const std::string& warning : std::set(options.warnings.begin(), options.warnings.end()))
+      add(warning.find("is unknown") == std::string::npos ? Level::kOk : Level::kWarn, warning, "");
+    if (options.force_new_cluster)
+      add(Level::kFail, "--force-new-cluster is set, so this member would remove all others when it starts",
+          "remove the flag before the migration");
+    if (variables.contains("ETCD_ROOT_PASSWORD") || variables.contains("ETCD_ROOT_PASSWORD_FILE"))
+      add(Level::kWarn, "only the image fairlead-bitnami applies ETCD_ROOT_PASSWORD", "use that image");
+    if (!options.given.contains("data-dir") && !options.given.contains("config-file"))
+      add(Level::kWarn, "no data directory is set, so it depends on the image and the working directory",
+          "set --data-dir or ETCD_DATA_DIR to the directory that contains member/, or Fairlead may start empty");
+    if (!options.given.contains("enable-v2"))
+      add(Level::kOk,
+          "Fairlead also serves the v2 API, with any v2 keys that are left in etcd's data; --enable-v2=false turns it "
+          "off, and an explicit value is required if v2 authentication was left enabled",
+          "");
+    else if (options.enable_v2)
+      add(Level::kWarn,
+          "enable-v2 is set, so Fairlead serves the v2 API without v3 authentication, whereas etcd 3.6 and later "
+          "ignore the setting",
+          "remove --enable-v2 or ETCD_ENABLE_V2, unless clients use the v2 API");
+    if (!options.given.contains("fairlead-console"))
+      add(Level::kOk, "Fairlead also serves a web console at /ui/; --fairlead-console=false turns it off", "");
+  }
+
+  void add(Level level, std::string text, std::string advice) {
+    findings_.push_back({"settings", level, member_, std::move(text), std::move(advice)});
+  }
+
+  std::string member_;
+  Findings findings_;
+};
+
+}  // namespace
+
+Variables parse_environment_file(std::string_view text) {
+  const char separator = text.find('\0') == std::string_view::npos ? '\n' : '\0';
+  Variables variables;
+  while (!text.empty()) {
+    const size_t end = std::min(text.find(separator), text.size());
+    std::string_view line = trimmed(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+    if (line.starts_with("export ")) line = trimmed(line.substr(line.find(' ')));
+    const size_t equals = line.find('=');
+    if (!line.starts_with("ETCD_") || equals == std::string_view::npos) continue;
+    std::string_view value = trimmed(line.substr(equals + 1));
+    if (value.size() >= 2 && (value.front() == '"' || value.front() == '\'') && value.back() == value.front())
+      value = value.substr(1, value.size() - 2);
+    variables[std::string(trimmed(line.substr(0, equals)))] = value;
+  }
+  return variables;
+}
+
+Findings check_etcd_settings(const EtcdSettings& settings, const std::string& member) {
+  return SettingsCheck(member).run(settings);
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,31 @@
+#include "ctl/doctor/etcd_settings.h"
+
+#include <gtest/gtest.h>
+
+namespace fairlead::ctl {
+namespace {
+
+using diagnosis::count_findings;
+using diagnosis::Level;
+
+TEST(EtcdSettings, EveryRefusedSettingIsReported) {
+  const EtcdSettings settings{{"--data-dir", "/d", "--quota-backend-bytes", "-1", "--no-such-flag", "--log-level=loud"},
+                              {{"ETCD_ELECTION_TIMEOUT", "soon"}}};
+  EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 3U);
+}
+
+TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
+  const diagnosis::Findings findings = check_etcd_settings({{"--config-file=/no/such/file"}, {}}, "m");
+  ASSERT_EQ(findings.size(), 1U);
+  EXPECT_EQ(findings[0].level, Level::kUnknown);
+}
+
+TEST(EtcdSettings, EnvironmentFilesOfBothKindsAreRead) {
+  const std::map<std::string, std::string> expected = {{"ETCD_A", "1 2"}, {"ETCD_B", "x=y"}};
+  EXPECT_EQ(parse_environment_file("# ETCD_C=3\r\nexport ETCD_A=\"1 2\"\r\nPATH=/bin\nETCD_B='x=y'"), expected);
+  using namespace std::string_view_literals;
+  EXPECT_EQ(parse_environment_file("ETCD_A=1 2\0ETCD_B=x=y\0"sv), expected);
+}
+
+}  // namespace
+}  // namespace fairlead::ctl

@@ -1,0 +1,199 @@
+"""The audit log, and `fairleadctl history`, on real members."""
+
+import collections
+import concurrent.futures
+import contextlib
+import json
+import random
+import secrets
+import shutil
+
+import pytest
+from harness import CallError, Cluster, Member, b64, fairleadctl, run, wait_for
+
+
+def log_of(member):
+    return member.data.parent / f"{member.name}.audit" / "audit.log"
+
+
+def start(work, *flags, size=1):
+    cluster = Cluster(work, size)
+    for member in cluster:
+        member.flags = [f"--fairlead-audit-log={log_of(member)}", *flags]
+    return cluster.start()
+
+
+def lines_of(member):
+    """Stops the member, which writes all of its lines."""
+    member.stop()
+    files = sorted(log_of(member).parent.glob("audit.log.[0-9]"), reverse=True)
+    return [json.loads(line) for file in (*files, log_of(member)) for line in file.read_text().split("\n")[:-1]]
+
+
+def only(lines, **fields):
+    (line,) = [line for line in lines if fields.items() <= line.items()]
+    return line
+
+
+def history(member, key, *flags):
+    return json.loads(member.ctl("history", key, "-w=json", *flags).stdout)["revisions"]
+
+
+def enable_auth(member, password):
+    member.ctl("role", "add", "app")
+    member.ctl("role", "grant-permission", "app", "readwrite", "app/", "--prefix")
+    for user in "root", "app":
+        member.ctl("user", "add", f"{user}:{password}")
+        member.ctl("user", "grant-role", user, user)
+    member.ctl("auth", "enable")
+    return f"--user=root:{password}", f"--user=app:{password}"
+
+
+def test_lines_name_the_caller_and_hide_secrets(work):
+    member = start(work, "--enable-v2")[0]
+    secret = secrets.token_hex(8)
+    member.request("PUT", f"/v2/keys/old?value={secret}").check()
+    root, app = enable_auth(member, secret)
+    token = member.call("auth/authenticate", {"name": "app", "password": secret})["token"]
+    member.ctl(app, "put", "app/a\nb", secret)
+    member.ctl(app, "get", "app/a")
+    member.ctl(app, "get", "other", code=1)
+    member.ctl(app, "watch", "other", code=None)
+    member.ctl("--user=app:wrong", "get", "app/a", code=None)
+    member.ctl(app, "lock", "app/lock", "true")
+    member.ctl(root, "snapshot", "save", work / "snapshot.db")
+    member.ctl(root, "alarm", "list")
+    member.request("POST", "/v3/cluster/member/add", {"peerURLs": [f"http://u:{secret}@127.0.0.1:1"]}, headers={"Authorization": token})
+    member.request("PUT", "/config/local/log", {"Level": "info"}, headers={"Authorization": token})
+    member.request("POST", "/v3/kv/put", {"key": b64("app/a"), "value": f"{secret}!"}, headers={"Authorization": token})
+    writes = [{"request_put": {"key": b64(key), "value": b64(secret)}} for key in (b"app/not", b"app/\xff")]
+    compare = [{"key": b64("app/a"), "target": "VALUE", "value": b64(secret)}]
+    nested = [{"request_txn": {"success": writes[1:], "failure": writes[:1]}}]
+    revision = member.call("kv/txn", {"compare": compare, "success": writes[:1], "failure": nested}, token=token)["header"]["revision"]
+
+    lines = lines_of(member)
+    assert not [hidden for hidden in (secret, b64(secret), token) if hidden in log_of(member).read_text()]
+    put = only(lines, operation="KV/Put", result="ok")
+    assert (put["user"], put["keys"], put["revision"], put["changed"]) == ("app", [{"op": "put", "key": "app/a\nb"}], 2, True)
+    assert put["address"].startswith("127.0.0.1:") and put["request_bytes"] > len(secret)
+    txn = only(lines, revision=int(revision), changed=True)
+    assert (txn["branch"], txn["keys"]) == ("failure", [{"op": "put", "key": "app/\ufffd", "key_base64": b64(b"app/\xff")}])
+    assert only(lines, operation="KV/Range").items() >= {"user": "app", "result": "denied"}.items()
+    assert only(lines, operation="Watch/Watch", result="denied")["keys"] == [{"op": "watch", "key": "other"}]
+    assert only(lines, operation="Auth/Authenticate", result="denied").items() >= {"user": "", "name": "app"}.items()
+    assert only(lines, operation="Auth/RoleGrantPermission").items() >= {"name": "app", "permission": "READWRITE", "key": "app/"}.items()
+    assert only(lines, operation="Cluster/MemberAdd")["peer_urls"] == "http://127.0.0.1:1"
+    assert only(lines, operation="Maintenance/Snapshot")["user"] == "root"
+    assert only(lines, path="/v2/keys/old").items() >= {"operation": "HTTP.PUT", "status": 201}.items()
+    assert only(lines, path="/config/local/log").items() >= {"user": "app", "result": "denied"}.items()
+    assert "Maintenance/Alarm" not in {line["operation"] for line in lines}
+
+
+def test_reads_are_logged_on_request(work):
+    member = start(work, "--fairlead-audit-log-events=reads")[0]
+    member.put("a", "1")
+    member.ctl("get", "a", "--prefix")
+    (line,) = lines_of(member)
+    assert (line["keys"], line["revision"], "changed" in line) == ([{"op": "get", "key": "a", "range_end": "b"}], 2, False)
+
+
+def test_bad_settings_are_refused(work):
+    first = start(work)[0]
+    for flags, error in [
+        (["--fairlead-audit-log-strict"], "needs --fairlead-audit-log"),
+        ([f"--fairlead-audit-log={work / 'a'}", "--fairlead-audit-log-events=write"], "choose from writes"),
+        (["--fairlead-audit-log=/dev/stdout"], "not a regular file"),
+        ([f"--fairlead-audit-log={work}"], "--fairlead-audit-log: "),
+        (first.flags, "each member needs its own file"),
+    ]:
+        assert error in run(*Member(work, "second", flags=flags).command_line(), code=None).stderr
+
+
+def test_rotation_keeps_the_size(work):
+    member = start(work, "--fairlead-audit-log-size=1MiB")[0]
+    for _ in range(60):
+        member.call("kv/txn", {"success": [{"request_put": {"key": b64(f"{i}".ljust(1000, "k"))}} for i in range(30)]})
+    assert history(member, "0".ljust(1000, "k"), "--limit=60")[-1] == {"revision": 2, "event": "put"}
+    revisions = [line["revision"] for line in lines_of(member)]
+    assert revisions == list(range(revisions[0], 62)) and 20 < len(revisions) < 40
+    assert sum(file.stat().st_size for file in log_of(member).parent.iterdir()) <= 1 << 20
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_strict_mode_rejects_writes_while_the_log_fails(work, strict):
+    member = start(work, f"--fairlead-audit-log-strict={strict}")[0]
+    lease = member.call("lease/grant", {"TTL": 600})["ID"]
+    shutil.rmtree(log_of(member).parent)
+    with contextlib.suppress(CallError):
+        member.put("first", "1")
+    member.wait_for_log("cannot write the audit log")
+    assert (member.request("POST", "/v3/kv/put", {"key": b64("second")}).status == 503) == strict
+    assert (member.request("PUT", "/v2/keys/a?value=1").status == 503) == strict
+    assert (member.get("second") is None) == strict
+    assert member.healthy() and member.call("lease/keepalive", {"ID": lease})["result"]["TTL"] == "600"
+    assert "the audit log cannot be written" in member.ctl("doctor", "--sample=0s", code=None).stdout
+
+    log_of(member).parent.mkdir()
+    revision = int(wait_for("a write", lambda: member.put("last", "1"))["header"]["revision"])
+    assert [line["revision"] for line in lines_of(member) if "changed" in line] == list(range(2, revision + 1))
+
+
+def test_every_acknowledged_write_has_one_line(work):
+    seed = random.randrange(1 << 32)
+    print("seed", seed)
+    cluster = start(work, size=3)
+
+    def write(number):
+        choose = random.Random(seed + number)
+        member, key = choose.choice(cluster), b64(f"key{choose.randrange(20)}")
+        absent = [{"key": key, "target": "CREATE"}]
+        method, body = choose.choice(
+            [("put", {"key": key}), ("deleterange", {"key": key}), ("txn", {"compare": absent, "success": [{"request_put": {"key": key}}]})]
+        )
+        response = member.call(f"kv/{method}", body)
+        changed = method == "put" or "deleted" in response or "succeeded" in response
+        return member.name, int(response["header"]["revision"]), changed
+
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        acknowledged = collections.Counter(pool.map(write, range(600)))
+    logged = [(member.name, line["revision"], "changed" in line) for member in cluster for line in lines_of(member)]
+    assert collections.Counter(logged) == acknowledged
+
+
+def test_a_timeout_is_an_unknown_outcome(work):
+    cluster = start(work, size=3)
+    leader, (first, second) = cluster.leader(), cluster.followers()
+    with first.paused(), second.paused():
+        leader.ctl("put", "key", "1", "--command-timeout=500ms", code=1)
+    assert {line["result"] for line in lines_of(leader)} == {"unknown"}
+
+
+def test_history_asks_all_members_and_shows_users_only_to_root(work):
+    cluster = start(work, size=3)
+    root, app = enable_auth(cluster[0], secrets.token_hex(8))
+    lease = cluster[0].ctl(root, "lease", "grant", "600").stdout.split()[1]
+    cluster[0].ctl(root, "put", "app/key", "1")
+    cluster[1].ctl(app, "put", "app/key", "2", f"--lease={lease}")
+    cluster[0].ctl(root, "del", "app/none")
+    cluster[2].ctl(root, "lease", "revoke", lease)
+    seen = [(entry["event"], entry["user"], entry["operation"]) for entry in history(cluster[0], "app/key", root)]
+    assert seen == [("delete", "root", "Lease/LeaseRevoke"), ("put", "app", "KV/Put"), ("put", "root", "KV/Put")]
+    assert [sorted(entry) for entry in history(cluster[0], "app/key", app)] == [["event", "operation", "revision", "time"]] * 3
+    assert "permission denied" in cluster[0].ctl(app, "history", "other", code=1).stderr
+
+    cluster[1].stop()
+    table = wait_for("the history", lambda: cluster[0].ctl(root, "history", "app/key"))
+    assert table.stdout.splitlines()[2].split() == ["3", "put", *["unknown"] * 4] and "m1: no response" in table.stderr
+
+
+def test_history_does_not_blame_a_write_that_a_restore_discarded(work):
+    member = start(work)[0]
+    member.put("key", "kept")
+    member.ctl("snapshot", "save", work / "snapshot.db")
+    member.put("key", "discarded")
+    member.stop()
+    shutil.rmtree(member.data)
+    urls = f"--initial-cluster={member.initial_cluster}", f"--initial-advertise-peer-urls={member.peer_url}"
+    fairleadctl("snapshot", "restore", work / "snapshot.db", f"--data-dir={member.data}", f"--name={member.name}", *urls)
+    member.start("--fairlead-audit-log-events=admin").put("key", "not logged")
+    assert [(entry["revision"], "time" in entry) for entry in history(member.restart(), "key")] == [(3, False), (2, True)]

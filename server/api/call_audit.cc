@@ -1,0 +1,214 @@
+#include "server/api/call_audit.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/text.h"
+#include "server/api/audit_fields.h"
+#include "server/mvcc/errors.h"
+#include "server/net/websocket.h"
+
+namespace fairlead::api {
+namespace {
+
+using audit::Outcome;
+
+constexpr std::string_view kReasonAuditFailing = "AUDIT_LOG_FAILING";
+constexpr std::string_view kAuditFailing =
+    "fairlead: the audit log cannot be written, and --fairlead-audit-log-strict is set; try another member";
+
+bool is_probe_or_keep_alive(const net::Router::Route& route) {
+  return route.service == "fairleadpb.Probe" || route.service == "grpc.health.v1.Health" ||
+         route.method == "LeaseKeepAlive" || route.method == "Status";
+}
+
+// The lock and election services pass on only the text of an error.
+bool has_text_of(const Status& status, std::initializer_list<Status> errors) {
+  return std::ranges::any_of(errors, [&](const Status& error) { return error.message() == status.message(); });
+}
+
+Outcome outcome_of(const Status& status, audit::Event event, const net::CallNote& note) {
+  if (status.is_ok()) return Outcome::kOk;
+  if (status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
+      status.message().starts_with("etcdserver: authentication failed") ||
+      has_text_of(status, {mvcc::err_permission_denied(), mvcc::err_user_empty(), mvcc::err_auth_old_revision()}))
+    return Outcome::kDenied;
+  if ((event != audit::kWrites && event != audit::kAdmin) || note.dispatched == 0) return Outcome::kFailed;
+  const bool may_have_effect =
+      status.code() == Code::kCancelled || status.code() == Code::kDeadlineExceeded ||
+      (status.code() == Code::kUnavailable && status.reason().empty()) ||
+      has_text_of(status, {node::err_timeout(), node::err_leader_changed(), node::err_connection_lost()});
+  return may_have_effect ? Outcome::kUnknown : Outcome::kFailed;
+}
+
+}  // namespace
+
+// Logs a request when its response starts.
+class CallAudit::HttpReply final : public net::HttpReply {
+ public:
+  struct Request {
+    audit::Event event;
+    std::string user, address, operation, path;
+    size_t bytes = 0;
+  };
+
+  HttpReply(CallAudit& audit, Request request, net::HttpReplyPtr reply)
+      : audit_(audit), request_(std::move(request)), reply_(std::move(reply)) {}
+
+  void send(net::HttpResponse response) override {
+    log(response);
+    reply_->send(std::move(response));
+  }
+  void send_head(net::HttpResponse head) override {
+    log(head);
+    reply_->send_head(std::move(head));
+  }
+  void send_chunk(Bytes chunk) override { reply_->send_chunk(std::move(chunk)); }
+  void end() override { reply_->end(); }
+  size_t queued_bytes() const override { return reply_->queued_bytes(); }
+  bool alive() const override { return reply_->alive(); }
+  void on_gone(std::function<void()> callback) override { reply_->on_gone(std::move(callback)); }
+  std::unique_ptr<net::WebSocket> upgrade(const net::HttpRequest& request, const net::HttpHeaders& headers) override {
+    return reply_->upgrade(request, headers);
+  }
+
+ private:
+  void log(const net::HttpResponse& response) {
+    const bool is_v2 = request_.path.starts_with("/v2/");  // It uses 403 for errors such as "not a file".
+    const Outcome outcome = response.status < 400                                          ? Outcome::kOk
+                            : response.status == 401 || (response.status == 403 && !is_v2) ? Outcome::kDenied
+                            : response.status >= 500 && request_.event != audit::kReads    ? Outcome::kUnknown
+                                                                                           : Outcome::kFailed;
+    if (!audit_.selects(request_.event, outcome)) return;
+    audit::Line& line = audit_.line_;
+    line.begin(audit_.world_.loop->wall_ms(), request_.user, request_.address, request_.operation);
+    line.text("path", request_.path);
+    line.outcome(outcome);
+    line.number("status", response.status);
+    for (const auto& [name, value] : response.headers)
+      if (name == "X-Etcd-Index") line.number("index", parse_integer<int64_t>(value).value_or(0));
+    line.number("request_bytes", static_cast<int64_t>(request_.bytes));
+    line.number("response_bytes", static_cast<int64_t>(response.body.size()));
+    audit_.log_.append(line.finish());
+  }
+
+  CallAudit& audit_;
+  const Request request_;
+  net::HttpReplyPtr reply_;
+};
+
+audit::Event CallAudit::event_of(const net::Router::Route& route) {
+  const auto known = events_.find(&route);
+  return known != events_.end() ? known->second : events_[&route] = event_of_method(route);
+}
+
+bool CallAudit::selects(audit::Event event, Outcome outcome) const {
+  return (log_.options().events & (event | (outcome == Outcome::kDenied ? audit::kDenials : 0))) != 0;
+}
+
+bool CallAudit::must_reject(audit::Event event) {
+  const bool rejects = log_.options().strict && selects(event) && log_.is_failing();
+  rejected_ += rejects ? 1 : 0;
+  return rejects;
+}
+
+Status CallAudit::admit(const net::Router::Route& route, const Bytes* request) {
+  if (!log_.options().strict || !log_.is_failing() || is_probe_or_keep_alive(route)) return {};
+  const bool only_reads = request != nullptr && is_read_only(route, request->view());
+  if (!must_reject(only_reads ? audit::kReads : event_of(route))) return {};
+  return unavailable(std::string(kAuditFailing)).with_reason(kReasonAuditFailing);
+}
+
+bool CallAudit::admit(const net::HttpRequest& request, HttpAccess access, std::string user, net::HttpReplyPtr& reply) {
+  // The path of a discovery request starts with its token.
+  const bool has_token = access == HttpAccess::kDiscovery && request.path != "/" && request.path != "/new";
+  audit::Event event = has_token || request.path.starts_with("/v2/keys") ? audit::kWrites : audit::kAdmin;
+  if ((request.method == "GET" || request.method == "HEAD") && request.path != "/new") event = audit::kReads;
+  if (must_reject(event)) {
+    reply->send(net::plain_error(503, kAuditFailing));
+    return false;
+  }
+  reply = std::make_unique<HttpReply>(
+      *this,
+      HttpReply::Request{event, std::move(user), request.peer_address, "HTTP." + request.method,
+                         has_token ? "/TOKEN" : request.path, request.query.size() + request.body.size()},
+      std::move(reply));
+  return true;
+}
+
+// The user is looked up early, because the call may delete it or end its token.
+void CallAudit::on_request(net::ServerCall& call, const net::Router::Route& route, const Bytes& request) {
+  next_.on_request(call, route, request);
+  if (route.kind == net::MethodKind::kBidi) return;
+  call.note().audited_request = request;
+  if (selects(event_of(route))) call.note().user = access_.caller_name(call);
+}
+
+void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, const Status& status,
+                       std::span<const Bytes> reply) {
+  next_.on_end(call, route, status, reply);
+  net::CallNote& note = call.note();
+  const Bytes request = std::exchange(note.audited_request, Bytes());
+  audit::Event event = event_of(route);
+  if (event != audit::kReads && note.written_revision == 0 && is_read_only(route, request.view()))
+    event = audit::kReads;
+  const Outcome outcome = outcome_of(status, event, note);
+  if (!selects(event, outcome) || status.reason() == kReasonAuditFailing) return;
+  if (route.method == "Watch" && route.kind == net::MethodKind::kBidi && outcome != Outcome::kDenied) return;
+
+  if (note.user.empty()) note.user = access_.caller_name(call);
+  const std::string_view path = route.path;
+  line_.begin(world_.loop->wall_ms(), note.user, call.peer_address(), path.substr(path.rfind('.') + 1));
+  add_request_fields(line_, route, request.view(), reply);
+  add_outcome(outcome, status);
+  if (note.written_revision != 0)
+    line_.changed(note.written_revision, node_.state().provenance().timeline());
+  else if (const int64_t revision = revision_of_response(route, reply); revision != 0)
+    line_.number("revision", revision);
+  size_t response_bytes = 0;
+  for (const Bytes& part : reply) response_bytes += part.size();
+  line_.number("request_bytes", static_cast<int64_t>(request.size()));
+  if (route.kind == net::MethodKind::kUnary) line_.number("response_bytes", static_cast<int64_t>(response_bytes));
+  log_.append(line_.finish());
+}
+
+void CallAudit::on_watch(net::ServerCall& call, std::string_view key, std::string_view range_end,
+                         const Status& status) {
+  const Outcome outcome = outcome_of(status, audit::kReads, call.note());
+  if (!selects(audit::kReads, outcome)) return;
+  line_.begin(world_.loop->wall_ms(), access_.caller_name(call), call.peer_address(), "Watch/Watch");
+  line_.key("watch", key, range_end);
+  add_outcome(outcome, status);
+  log_.append(line_.finish());
+}
+
+// Errors from parsing a request may quote it, so only the server's own messages are logged.
+void CallAudit::add_outcome(Outcome outcome, const Status& status) {
+  line_.outcome(outcome);
+  if (status.is_ok()) return;
+  line_.text("code", code_name(status.code()));
+  if (status.message().starts_with("etcdserver: ") || status.message().starts_with("fairlead: "))
+    line_.text("error", status.message());
+}
+
+void CallAudit::add_metrics(telemetry::Page& page) const {
+  const audit::Log::Stats& stats = log_.stats();
+  const auto counter = [&](std::string_view name, const char* help, uint64_t value) {
+    page.counter(name, help, static_cast<double>(value));
+  };
+  counter("fairlead_audit_lines_total", "Lines that were accepted for the audit log.", stats.lines);
+  counter("fairlead_audit_dropped_lines_total", "Lines of the audit log that were dropped because its buffer was full.",
+          stats.dropped_lines);
+  counter("fairlead_audit_write_errors_total", "Failed attempts to write the audit log.", stats.write_errors);
+  counter("fairlead_audit_rejected_requests_total",
+          "Requests that strict mode rejected while the audit log was failing.", rejected_);
+  counter("fairlead_audit_searches_rejected_total",
+          "Searches of the audit log that were rejected because four were already running.", stats.searches_rejected);
+  page.gauge("fairlead_audit_buffered_bytes", "Bytes of the audit log that have not been written yet.",
+             static_cast<double>(log_.buffered_bytes()));
+  page.gauge("fairlead_audit_failing", "Whether the audit log cannot be written, is stalled, or has a full buffer.",
+             log_.is_failing() ? 1 : 0, {{"strict", log_.options().strict ? "true" : "false"}});
+}
+
+}  // namespace fairlead::api

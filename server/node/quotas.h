@@ -1,0 +1,86 @@
+// Enforces quotas by prefix on the writes that this member receives. Like the global quota (space_monitor.h), it uses
+// only this member's settings, state and pending writes. It raises no alarm.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/mvcc/prefix_usage.h"
+#include "server/node/proposals.h"
+#include "server/node/replica.h"
+
+namespace fairlead::node {
+
+constexpr std::string_view kReasonPrefixQuota = "PREFIX_QUOTA_EXCEEDED";
+
+struct QuotaRule {
+  std::string pattern;        // see mvcc/prefix_usage.h
+  int64_t bytes = INT64_MAX;  // INT64_MAX means no limit
+  int64_t keys = INT64_MAX;
+  bool enforced = true;  // Otherwise writes above the quota are only counted and logged.
+};
+
+class Quotas {
+ public:
+  struct Rule : QuotaRule {
+    uint64_t exceeded = 0;  // writes
+    io::Nanos next_log = 0;
+  };
+  using Visitor = std::function<void(const std::string& prefix, const mvcc::PrefixUsage::Usage& usage)>;
+
+  explicit Quotas(Replica& replica) : replica_(replica) {}
+
+  // The previous rules stay in force until the keys have been counted for the new ones.
+  void set_rules(std::vector<QuotaRule> rules);
+  // Counts up to `keys_max` keys for new rules or a new state. Returns true if more remain.
+  bool count_some(size_t keys_max) { return next_usage_ != nullptr && continue_count(keys_max); }
+  void on_state_replaced();
+
+  // Returns true if the command may be proposed, and then its cost is reserved until `done` runs. Otherwise it takes
+  // `done`, which later receives "database space exceeded".
+  bool admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done) {
+    return rules_.empty() || check(caller, command, done);
+  }
+  // The prefix whose quota was exceeded. It is valid only while the callback of a rejected write runs.
+  const std::string& exceeded_prefix() const { return exceeded_prefix_; }
+
+  const std::vector<Rule>& rules() const { return rules_; }
+  // Visits each prefix that has data or a rule of its own. Usage::pattern is an index into rules().
+  void for_each_prefix(const Visitor& visit) const;
+
+ private:
+  struct Amount {
+    int64_t bytes = 0;
+    int64_t keys = 0;  // new keys
+  };
+  struct Demand : Amount {
+    std::string prefix;
+    size_t rule = 0;
+  };
+  using Demands = std::vector<Demand>;  // one for each prefix
+
+  void start_count();
+  bool continue_count(size_t keys_max);
+  void track_usage();
+  void activate(std::vector<QuotaRule> rules);
+
+  bool check(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done);
+  void add_demands(const mvcc::PutRequest& put, Demands& demands) const;
+  void add_demands(const mvcc::TxnRequest& txn, Demands& demands) const;
+  bool exceeds_quota(const Demand& demand);
+  void add_pending(const Demands& demands, int sign);
+
+  Replica& replica_;
+  std::vector<Rule> rules_;
+  std::unique_ptr<mvcc::PrefixUsage> usage_;  // null without rules
+  bool usage_is_outdated_ = false;            // It was counted before a snapshot replaced the state.
+  std::vector<QuotaRule> next_rules_;
+  std::unique_ptr<mvcc::PrefixUsage> next_usage_;  // null unless a count is in progress
+  std::map<std::string, Amount> pending_;          // this member's unapplied writes, by prefix
+  std::string exceeded_prefix_;
+};
+
+}  // namespace fairlead::node
