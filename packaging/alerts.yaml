@@ -32,3 +32,33 @@ groups:
           description: >-
             At 100% the cluster raises a NOSPACE alarm and rejects writes. See fairlead_memory_usage_bytes for a breakdown.
             Delete keys or leases and compact, or give the smallest voting member more memory.
+      - alert: FairleadQuotaAlmostFull
+        expr: >-
+          max by (job, quota, mode) (fairlead_quota_used_bytes / fairlead_quota_limit_bytes) >= 0.8
+          or max by (job, quota, mode) (fairlead_quota_used_keys / fairlead_quota_limit_keys) >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A prefix uses {{ $value | humanizePercentage }} of the quota {{ $labels.quota }}."
+          description: >-
+            At 100% the prefix rejects new keys, unless the mode is report. Run `fairleadctl usage` to see which prefix it is.
+            Delete keys and compact, or raise the quota.
+      - alert: FairleadLimitsFileInvalid
+        expr: fairlead_limits_file_valid == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its limits file."
+          description: >-
+            The previous limits stay in force, but the member cannot restart with this file. Its log names the error.
+      - alert: FairleadAuditLogFailing
+        expr: fairlead_audit_failing == 1 or increase(fairlead_audit_dropped_lines_total[10m]) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log."
+          description: >-
+            The member drops lines, or rejects requests if the log is strict. Check the disk that holds the audit log.

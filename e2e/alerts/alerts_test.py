@@ -72,7 +72,8 @@ def prometheus(module_work, rule_sets):
 @pytest.fixture(scope="module")
 def calm(prometheus, module_work):
     """A healthy cluster that runs beside all others. Its checkpoints are small, so their duration always has samples."""
-    job = Job(prometheus, module_work, "etcd-calm", flags=["--fairlead-checkpoint-tail", "1MiB"])
+    (limits := module_work / "limits.yaml").write_text("quotas: [{prefix: '', bytes: 100GiB, keys: 100000000}]")
+    job = Job(prometheus, module_work, "etcd-calm", flags=["--fairlead-checkpoint-tail", "1MiB", "--fairlead-limits-file", limits])
     job.load(rate=30, size=10_000)
     return job
 
@@ -223,6 +224,15 @@ def test_memory_filled(start, work):
             while (metrics := member.metrics())["fairlead_data_memory_bytes"] < 0.82 * metrics["fairlead_data_memory_limit_bytes"]:
                 member.call("kv/put", {"key": os.urandom(200_000).hex()})
             job.expect(("FairleadMemoryAlmostFull", "warning"))
+
+
+def test_limits_and_audit_log(start, work):
+    (limits := work / "limits.yaml").write_text("quotas: [{prefix: a, keys: 1}]")
+    job = start("etcd-shared", size=1, flags=["--fairlead-limits-file", limits, "--fairlead-audit-log", work / "audit/log"])
+    limits.write_text("quotas: [")
+    (work / "audit").rename(work / "moved")
+    job.members[0].put("a", "")
+    job.expect(("FairleadQuotaAlmostFull", "warning"), ("FairleadLimitsFileInvalid", "warning"), ("FairleadAuditLogFailing", "critical"))
 
 
 def test_calm_cluster_has_data_for_every_dashboard_expression(prometheus, calm):

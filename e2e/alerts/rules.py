@@ -54,7 +54,7 @@ def own_dashboard_expressions(file, job):
     """The same of our dashboard."""
     with open(file) as f:
         panels = json.load(f)["panels"]
-    return [target["expr"].replace("$job", job) for panel in panels for target in panel["targets"]]
+    return [target["expr"].replace("$job", job).replace("$quota", ".*") for panel in panels for target in panel.get("targets", [])]
 
 
 def dashboard_expressions(jsonnet, mixin, job):

@@ -1,14 +1,16 @@
 """Manifests that are deleted and applied again, namespaces that are deleted, and tools that wait for a status."""
 
+import contextlib
 import json
 import os
 import re
 import subprocess
+import time
 
 import yaml
 from bucket import bucket
 from fairlead_cluster import CLUSTER, KubeCluster, uids
-from harness import ROOT, Json, wait_for
+from harness import ROOT, CallError, Json, b64, call, wait_for
 from kube import Namespace, is_true, kubectl, name_of
 from scenario import OPERATOR, namespace, note, plugin, under_load
 from tasks import BACKUP, RESTORE, run_task
@@ -76,6 +78,23 @@ def test_recreated_cluster_finds_its_backups():
             assert KubeCluster(here, 1, backup=backup, bootstrap=bootstrap).has("second") == bool(bootstrap)
         here.patch("flc", cluster.name, {"spec": {"bootstrap": {"mode": None, **RESTORE_IF_EXISTS}}})
         cluster.healthy(1)
+
+
+def test_lastwrites_survive_a_deletion():
+    """A client writes until its deleted cluster stops, so the final backup lacks the last writes."""
+    with bucket() as s3, namespace("lastwrites") as here:
+        spec: Json = {"backup": {"store": s3.store(here)}, "bootstrap": RESTORE_IF_EXISTS}
+        cluster = KubeCluster(here, 1, **spec)
+        url, acknowledged = cluster.endpoint(), 0
+        here("delete", "flc", cluster.name, "--wait=false")
+        with contextlib.suppress(CallError, OSError):
+            for i in range(1, 10_000):
+                call(url, "kv/put", {"key": b64(f"k{i}")})
+                acknowledged = i
+                time.sleep(0.02)
+        wait_for("the cluster to go", lambda: not here.find("flc", cluster.name))
+        assert cluster.claims() and "the final backup lacks" in here("get", "events")
+        assert KubeCluster(here, 1, **spec).has(f"k{acknowledged}")
 
 
 def test_protection_of_retained_volumes():

@@ -7,13 +7,28 @@ import subprocess
 import nodes
 import pytest
 from bucket import bucket
-from fairlead_cluster import KubeCluster
-from harness import CallError, Json, b64, call, wait_for
+from fairlead_cluster import KubeCluster, uids
+from harness import CallError, Json, b64, call, fairleadctl, wait_for
 from kube import name_of
 from scenario import ENFORCE, namespace
 from tasks import BACKUP, RESTORE, run_task
 
 USER = 1000680000
+
+
+def test_limits_change_without_a_restart():
+    with namespace("limits") as here:
+        quotas = [{"prefix": "/t/*/", "bytes": "1.5Mi", "keys": 1}]
+        cluster = KubeCluster(here, 1, limits={"quotas": quotas}, audit={"events": ["Writes", "Denials"]})
+        cluster.put("/t/a/1")
+        second = {"key": b64("/t/a/2")}
+        with pytest.raises(CallError, match="database space exceeded"):
+            call(cluster.endpoint(), "kv/put", second)
+        pods = uids(cluster.pods())
+        here.patch("flc", cluster.name, {"spec": {"limits": {"mode": "Report"}}})
+        wait_for("the new limits", lambda: call(cluster.endpoint(), "kv/put", second))
+        assert uids(cluster.pods()) == pods
+        assert "KV/Put" in fairleadctl(f"--endpoints={cluster.endpoint()}", "history", "/t/a/2").stdout
 
 
 def test_podsettings_survive_a_restore():

@@ -127,8 +127,9 @@ class BackupRound {
     const plan::TaskState earlier = read_condition(*cluster, "EarlierData");
     if (earlier.reason == "StoreUnreadable") o_.store_error = earlier.message;
     // A backup that is ahead of the volumes is the only copy of some writes, and waits for the user to restore it.
-    o_.restoring =
-        journal.restore.has_value() || earlier.reason == "VolumesOutdated" || earlier.reason == "CheckingStore";
+    o_.restoring = journal.restore.has_value() || earlier.reason == "VolumesOutdated" ||
+                   earlier.reason == "CheckingStore" ||
+                   (earlier.reason == "UnusedData" && !journal.store_check.unused_backup.empty());
     return {};
   }
 

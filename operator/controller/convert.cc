@@ -83,6 +83,7 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.spec = to_plan(c.spec, c.status.journal, defaults);
   out.quota_for_size = plan::quota_for(out.spec.storage_size_bytes);
   out.paused = c.spec.paused;
+  if (!c.spec.limits.empty()) out.limits = c.spec.limits;
   out.has_store = !c.spec.store.empty();
   out.store_id = plan::short_hash(c.spec.store + crd::text_of(c.spec.jobs));
   out.begins_with_restore = c.spec.begins_with_restore;
@@ -170,6 +171,7 @@ plan::Pod pod_to_plan(const Json& pod, int64_t now_ms) {
   read_start_state(pod, &p);
   p.voter = kube::string_at(pod, {"metadata", "labels", kLabelVoter}) == "true";
   p.gated = kube::string_at(pod, {"metadata", "annotations", kAnnotationGate}) == "closed";
+  p.limits = kube::string_at(pod, {"metadata", "annotations", kAnnotationLimits});
   p.certificates = kube::string_at(pod, {"metadata", "annotations", kAnnotationCertificates});
   return p;
 }

@@ -112,7 +112,8 @@ class Executor {
         journal.cluster_id || plan::begins_new_cluster(journal),
         {},
         journal.target.peers == plan::Transport::kPlain ? "" : view_.observed.certificates.members.resource_version,
-        view_.defaults.cluster_domain};
+        view_.defaults.cluster_domain,
+        view_.observed.cluster.limits};
     for (const plan::ListedMember& listed : view_.observed.member_list.members) {
       for (const plan::JournalMember& m : journal.members) {
         if (m.id && m.id == listed.id && !listed.peer_urls.empty()) settings.listed_urls[m.name] = listed.peer_urls;
@@ -124,6 +125,7 @@ class Executor {
   Result<Json> run(const plan::MarkPod& a) {
     Json patch = {{"metadata", pod_marks(a.state, a.voter, a.certificates)}};
     patch["metadata"]["uid"] = a.uid;
+    if (!a.limits.empty()) patch["metadata"]["annotations"][kAnnotationLimits] = a.limits;
     if (a.opens_gate) {
       RETURN_IF_ERROR(cluster_unchanged());
       patch["metadata"]["annotations"][kAnnotationGate] = "open";

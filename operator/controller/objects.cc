@@ -215,16 +215,39 @@ Json volume(const char* name, const std::string& member) {
   return {{"name", name}, {"persistentVolumeClaim", {{"claimName", plan::volume_name(member)}}}};
 }
 
+// Mounts an annotation as a file, which the kubelet updates while the pod runs. Returns the file's path.
+std::string mount_annotation(Json& pod, const char* annotation, const std::string& volume, const std::string& name) {
+  const std::string folder = "/etc/fairlead/" + volume;
+  const std::string field = std::string("metadata.annotations['") + annotation + "']";
+  const Json file = {{"path", name}, {"fieldRef", {{"apiVersion", "v1"}, {"fieldPath", field}}}};
+  pod["spec"]["volumes"].push_back({{"name", volume}, {"downwardAPI", {{"items", Json::array({file})}}}});
+  pod["spec"]["containers"][0]["volumeMounts"].push_back({{"name", volume}, {"mountPath", folder}, {"readOnly", true}});
+  return folder + "/" + name;
+}
+
 // An image that lacks the flag only logs a warning about the variable.
 void add_closed_gate(Json& pod) {
-  const std::string folder = "/etc/fairlead/gate";
-  const std::string field = std::string("metadata.annotations['") + kAnnotationGate + "']";
-  const Json file = {{"path", "state"}, {"fieldRef", {{"apiVersion", "v1"}, {"fieldPath", field}}}};
   pod["metadata"]["annotations"][kAnnotationGate] = "closed";
-  pod["spec"]["volumes"].push_back({{"name", "gate"}, {"downwardAPI", {{"items", Json::array({file})}}}});
-  Json& container = pod["spec"]["containers"][0];
-  container["volumeMounts"].push_back({{"name", "gate"}, {"mountPath", folder}, {"readOnly", true}});
-  container["env"].push_back({{"name", "ETCD_FAIRLEAD_PRIMARY_GATE_FILE"}, {"value", folder + "/state"}});
+  const std::string path = mount_annotation(pod, kAnnotationGate, "gate", "state");
+  pod["spec"]["containers"][0]["env"].push_back({{"name", "ETCD_FAIRLEAD_PRIMARY_GATE_FILE"}, {"value", path}});
+}
+
+// These are flags, so that an image that lacks them stops the rollout instead of ignoring them.
+void add_limits_and_audit(Json& pod, const plan::Target& target, const std::string& limits) {
+  std::vector<std::string> flags;
+  if (target.has_limits) {
+    pod["metadata"]["annotations"][kAnnotationLimits] = limits;
+    flags.push_back("--fairlead-limits-file=" + mount_annotation(pod, kAnnotationLimits, "limits", "limits.yaml"));
+  }
+  if (!target.audit.empty()) {
+    const Json audit = crd::json_of(target.audit);
+    flags.push_back(std::string("--fairlead-audit-log=") + kVolumePath + "/audit/audit.log");
+    flags.push_back("--fairlead-audit-log-size=" + audit.value("size", "64Mi") + "B");
+    if (audit.contains("events"))
+      flags.push_back("--fairlead-audit-log-events=" + join(audit["events"].get<std::vector<std::string>>(), ","));
+    if (audit.value("strict", false)) flags.emplace_back("--fairlead-audit-log-strict");
+  }
+  for (std::string& flag : flags) pod["spec"]["containers"][0]["args"].push_back(std::move(flag));
 }
 
 Json anti_affinity(const Json& cluster) {
@@ -443,6 +466,7 @@ Json pod_object(const Json& cluster, const Json& member, const plan::Journal& re
     spec["volumes"].push_back(volume("survivor", settings.survivor));
   }
   if (journal.gate != plan::Gate::kOpen) add_closed_gate(p);
+  add_limits_and_audit(p, target, settings.limits);
   apply_pod_settings(crd::json_of(journal.target.pods), p);
   // The autoscaler does not know this pod's controller. It still respects the disruption budget.
   p["metadata"]["annotations"].emplace("cluster-autoscaler.kubernetes.io/safe-to-evict", "true");

@@ -32,6 +32,7 @@ inline constexpr const char* kAnnotationImage = "fairlead.io/image";  // admissi
 inline constexpr const char* kAnnotationGrowRequested = "fairlead.io/grow-requested";
 // "closed" or "open", on pods that were created while the cluster's role was undecided. The server reads it from a file.
 inline constexpr const char* kAnnotationGate = "fairlead.io/primary-gate";
+inline constexpr const char* kAnnotationLimits = "fairlead.io/limits";
 // On the peer Service, the claims and retained PersistentVolumes, where a later cluster of this name finds them.
 inline constexpr const char* kAnnotationRestoreIds = "fairlead.io/restore-ids";
 inline constexpr const char* kAnnotationTemplate = "fairlead.io/template";
@@ -81,6 +82,7 @@ struct PodSettings {
   std::map<std::string, std::vector<std::string>> listed_urls;
   std::string certificates;  // resourceVersion of the Secret that it mounts; empty: none
   std::string cluster_domain = "cluster.local";
+  std::string limits = "{}";
 };
 Json pod_object(const Json& cluster, const Json& member, const plan::Journal& recorded, const PodSettings& settings);
 // The part of its metadata that changes while it runs.

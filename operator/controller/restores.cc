@@ -91,7 +91,8 @@ std::string awaited_backup(const View& view) {
   const std::optional<plan::Restore>& restore = cluster.journal.restore;
   if (restore) return restore->snapshot ? plan::safety_backup_name(cluster.name, *restore) : "";
   const std::optional<plan::LastRestore>& last = cluster.journal.last_restore;
-  return last && view.restores.contains(last->name) ? plan::restored_backup_name(cluster.name, *last) : "";
+  const bool awaited = last && (last->backup_due || view.restores.contains(last->name));
+  return awaited ? plan::restored_backup_name(cluster.name, *last) : "";
 }
 
 }  // namespace
@@ -110,7 +111,10 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   }
   if (const std::string name = awaited_backup(*view); !name.empty()) {
     const Result<Json> backup = api.get(gvr::kBackups, {cluster.ns, name});
-    if (backup.is_ok()) o.backup = task_state_of(*backup);
+    if (backup.is_ok()) {
+      o.backup = task_state_of(*backup);
+      o.backup_revision = kube::int_at(*backup, {"status", "snapshot", "revision"});
+    }
     // An outdated RBAC role also denies creating the backup, which is reported instead.
     if (backup.code() != Code::kNotFound && backup.code() != Code::kPermissionDenied) return backup.status();
   }
@@ -146,7 +150,12 @@ Json backup_object(const View& view, const plan::CreateBackup& action) {
   backup["metadata"].erase("ownerReferences");  // it outlives the cluster
   backup["metadata"]["labels"].erase(kLabelInstance);
   backup["spec"]["clusterRef"]["name"] = view.parsed.meta.name;
-  if (action.restore.empty()) return backup;
+  if (action.restore.empty()) {
+    const std::optional<plan::LastRestore>& last = view.observed.cluster.journal.last_restore;
+    if (store_of(view).is_null() && last && view.restores.contains(last->name))
+      backup["spec"]["store"] = view.restores.at(last->name).source.store;
+    return backup;
+  }
   const View::Restore& restore = view.restores.at(action.restore);
   backup["metadata"]["labels"][kLabelRestore] = action.restore;
   backup["spec"]["timeoutSeconds"] = at(restore.object, {"spec", "timeoutSeconds"});

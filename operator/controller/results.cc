@@ -36,7 +36,6 @@ void read_listing(const Json& result, plan::Job* job) {
     found.revision = int_at(history, {"revision"});
     found.timeline = timeline_in(history);
   }
-  read_backup_note(string_at(result, {"note"}), job);
   job->state = {Progress::kDone, kComplete, ""};
   if (job->histories.empty() && int_at(result, {"unreadable"}) != 0)
     job->state = {Progress::kFailed, "JobFailed", "some objects in the store cannot be read"};
@@ -58,6 +57,7 @@ void read_result(const Json& result, plan::Job* job) {
                    .skipped = int_at(restored, {"skipped"}),
                    .timeline = timeline_in(result),
                    .key_id = string_at(result, {"encryption", "keyID"})};
+  read_backup_note(string_at(result, {"note"}), job);
   if (job->task == plan::Task::kList) return read_listing(result, job);
   job->data_bytes = int_at(restored, {"bytes"});
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});

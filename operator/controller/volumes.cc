@@ -135,6 +135,7 @@ Status observe_earlier_data(kube::Api& api, const kube::ObjectKey& cluster, View
     has_keys = snapshot->revision > 1;
     newest_ms = snapshot->time_ms;
     earlier.backup = kube::name_of(backup);
+    earlier.snapshot = *snapshot;
   }
   kube::ListOptions options;
   options.label_selector =

@@ -40,6 +40,7 @@ void map_shared_target(Fields& f, plan::Target& t) {
   f.opaque("resources", t.resources);
   f.opaque("pods", t.pods);
   f.opaque("scheduling", t.scheduling);
+  f.opaque("audit", t.audit);
   if (!f.reading() && t.auto_compaction.empty()) return;
   constexpr std::array kModes = {"Periodic", "Revision"};
   size_t mode = t.auto_compaction.starts_with(kModes[1]) ? 1 : 0;
@@ -130,6 +131,8 @@ void map_fields(Fields& f, ClusterSpec& s) {
   f.field("storage.storageClassName", t.storage_class);
   f.choice("storage.reclaim", s.reclaim, std::array{"Delete", "Retain"});
   f.field("storage.fixPermissions", t.fix_permissions, Emit::kAlways);
+  f.opaque("limits", s.limits);
+  if (f.reading()) t.has_limits = !s.limits.empty();
   f.field("jobs", s.jobs);
   f.field("clientService.type", s.client_service.type);
   f.field("clientService.annotations", s.client_service.annotations);
@@ -154,6 +157,7 @@ static void map_fields(Fields& f, plan::Target& t) {
   f.field("fixPermissions", t.fix_permissions, Emit::kAlways);
   f.quantity("quota", t.quota_bytes);
   f.field("grown", t.grown);
+  f.field("hasLimits", t.has_limits);
   if (!f.reading() && t.peers == plan::Transport::kPlain && t.clients == plan::Transport::kPlain) return;
   f.choice("protocols.peers", t.peers, kProtocols);
   f.choice("protocols.clients", t.clients, kProtocols);
@@ -165,6 +169,8 @@ static void map_fields(Fields& f, plan::PodSpec& s) {
   f.field("autoCompaction", s.auto_compaction, Emit::kAlways);
   f.opaque("pods", s.pods, Emit::kAlways);
   f.field("fixPermissions", s.fix_permissions, Emit::kAlways);
+  f.opaque("audit", s.audit);
+  f.field("hasLimits", s.has_limits);
 }
 
 static void map_fields(Fields& f, plan::JournalMember& m) {
@@ -215,6 +221,7 @@ static void map_fields(Fields& f, plan::LastRestore& r) {
   f.field("uid", r.uid, Emit::kAlways);
   f.time("time", r.time_ms);
   f.field("snapshot", r.snapshot, Emit::kAlways);
+  f.field("backupDue", r.backup_due);
 }
 
 static void map_fields(Fields& f, plan::Move& move) {
@@ -235,7 +242,9 @@ static void map_fields(Fields& f, plan::StoreCheck& c) {
   f.field("lost", c.lost);
   f.field("missing", c.missing);
   f.field("ahead", c.ahead);
+  f.field("storeID", c.store_id);
   f.field("unusedVolume", c.unused_volume);
+  f.field("unusedBackup", c.unused_backup);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {
@@ -265,6 +274,7 @@ static void map_fields(Fields& f, plan::Journal& j) {
   f.field("storeCheck", j.store_check);
   f.field("envSecrets", j.env_secrets);
   f.field("envSecretChanges", j.env_secret_changes);
+  f.field("finalBackupOutdated", j.final_backup_outdated);
 }
 
 // ---- status ----

@@ -119,6 +119,7 @@ struct ClusterSpec {
   std::string restore_source;        // spec.bootstrap.restore.source as canonical text
   bool restore_if_exists = false;
   bool restores_total_loss = false;
+  std::string limits;          // as canonical text, which is also a valid limits file
   json jobs = json::object();  // pod settings for Jobs
   std::optional<ReplicationSpec> replication;
   std::optional<ContinuousBackup> continuous;

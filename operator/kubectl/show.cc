@@ -67,10 +67,14 @@ Objects tasks_of(const Target& target) {
   return tasks;
 }
 
-std::string last_backup(const Objects& tasks) {
+// Backups of an earlier cluster with the same name do not count, unless this one has adopted its volumes.
+std::string last_backup(const Json& cluster, const Objects& tasks) {
+  const std::string founder = string_at(cluster, {"status", "intent", "foundingUID"});
+  const std::string uid = founder.empty() ? string_at(cluster, {"metadata", "uid"}) : founder;
   std::string last;
   for (const Json& task : tasks) {
     if (string_at(task, {"kind"}) != "FairleadBackup" || !is_true(task, "Complete")) continue;
+    if (const std::string of = string_at(task, {"status", "clusterUID"}); !of.empty() && of != uid) continue;
     last = std::max(last, string_at(task, {"status", "snapshot", "time"}) + " (" + name_of(task) + ")");
   }
   return last;
@@ -145,7 +149,7 @@ Result<Exit> status(const Target& target, const Options&) {
   if (const Json& a = at(reported, {"archive"}); a.contains("lastRecoverableTime"))
     rows.push_back(
         {"Recoverable:", string_at(a, {"firstRecoverableTime"}) + " to " + string_at(a, {"lastRecoverableTime"})});
-  rows.push_back({"Last backup:", last_backup(tasks)});
+  rows.push_back({"Last backup:", last_backup(target.cluster, tasks)});
   if (const Json& last = at(reported, {"lastRestore"}); !last.is_null()) {
     rows.push_back({"Last restore:", string_at(last, {"time"}) + " (" + string_at(last, {"location"}) + ")"});
   }

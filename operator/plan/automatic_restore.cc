@@ -72,7 +72,10 @@ bool reconcile_automatic_restore(Round& r) {
     if (q.automatic && q.name == wanted) own = &q;
     pending |= q.finished_ms == 0;
   }
-  if (wanted.empty() || pending || r.journal.restore) return true;
+  // A user's restore may be left over from the earlier cluster, so that cluster's own data is tried first.
+  const bool goes_first = own == nullptr && r.journal.members.empty() && !r.cluster.begins_with_restore &&
+                          r.cluster.restores_earlier_data && !r.cluster.ignores_earlier_data;
+  if (wanted.empty() || (pending && !goes_first) || r.journal.restore) return true;
   if (own != nullptr && own->state.reason == "NoEarlierData") {
     if (r.o.earlier.backup.empty()) {
       begin_empty(r, r.journal, "no data of an earlier cluster with this name exists, so this one starts empty");

@@ -97,6 +97,9 @@ void begin_journal(Round& r) {
   if (r.cluster.spec.bootstrap.mode == BootstrapMode::kJoinExisting) return begin_takeover(r);
   const bool looks_for_data = r.cluster.restores_earlier_data && !r.cluster.begins_with_restore;
   if ((looks_for_data || volumes_continue_bootstrap(r.o)) && resume_on_volumes(r)) return;
+  // Without the root password, the cluster would give every client full access. A standby gets its source's users.
+  if (!r.o.auth.error.empty() && !r.cluster.starts_as_standby)
+    return r.block("", "RootSecretUnusable", r.o.auth.error, {rule::kSpecIsLatched}, true);
   Journal journal;
   journal.recorded = true;
   journal.token = r.cluster.name + (PLANTED(kOperatorTokenByName) ? "" : "-" + r.cluster.uid);

@@ -41,6 +41,35 @@ class Conditions : public testing::Test {
   Observed o_ = formed_observed(3);
 };
 
+TEST_F(Conditions, MembersThatDoNotAnswerAfterTheFinalBackupKeepTheirVolumes) {
+  o_.cluster.has_store = o_.cluster.terminating = true;
+  o_.backup = TaskState{Progress::kDone, "Saved", ""};
+  o_.backup_revision = 5;
+  for (Endpoint& endpoint : o_.endpoints) {
+    endpoint.answered = false;
+    endpoint.unknown_since_ms = o_.now_ms;
+  }
+  EXPECT_EQ(action(), "");
+  o_.now_ms += 60'000;
+  EXPECT_EQ(action(), "VolumesKept");
+}
+
+TEST_F(Conditions, AWriteAfterTheFinalBackupKeepsTheVolumes) {
+  o_.cluster.has_store = o_.cluster.terminating = true;
+  o_.backup = TaskState{Progress::kDone, "Saved", ""};
+  o_.backup_revision = 5;
+  for (Endpoint& endpoint : o_.endpoints) endpoint.revision = 5;
+  for (Member& member : o_.members) member.terminating = true;
+  o_.pods.erase(o_.pods.begin());
+  EXPECT_EQ(action(), "VolumeDeleted");
+  o_.endpoints.back().revision = 6;
+  EXPECT_EQ(action(), "VolumesKept");
+  write_journal();
+  o_.pods.clear();
+  o_.endpoints.clear();
+  EXPECT_TRUE(std::get<ReleaseMember>(decide().action.value_or(Action{}).change).keep_volume);
+}
+
 TEST_F(Conditions, AdoptedVolumesThatAreBehindTheirBackupsAreReported) {
   o_.cluster.has_store = o_.cluster.journal.store_check.pending = true;
   o_.cluster.journal.founding_uid = "founder";

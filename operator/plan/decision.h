@@ -84,6 +84,7 @@ struct MarkPod : ObjectRef {
   bool voter = true;
   std::string certificates;
   bool opens_gate = false;
+  std::string limits = {};  // its new limits file, unless empty
 };
 struct DeletePod : ObjectRef {
   static constexpr std::string_view kName = "DeletePod";

@@ -42,6 +42,12 @@ std::optional<Condition> unused_data(const Observed& o, const std::string& or_ig
         "the cluster was restored from a backup, but PersistentVolumeClaim " + v->name +
             " of an earlier cluster may have later writes: restore that claim with a FairleadRestore, delete it, or " +
             or_ignore);
+  if (!check.unused_backup.empty() && !o.earlier.backup.empty())
+    return report("UnusedData", "the cluster was restored from spec.backup.store, but FairleadBackup " +
+                                    check.unused_backup +
+                                    " of an earlier cluster is newer: restore it with a FairleadRestore that has "
+                                    "allowOtherCluster: true, or " +
+                                    or_ignore);
   if (check.ahead.timeline == 0 || journal.last_restore || journal.seeded) return std::nullopt;
   if (check.ahead.cluster_uid != journal.founding_uid)
     return report("UnusedData",
@@ -134,6 +140,9 @@ const Snapshot* backup_with_missing_writes(const Observed& o) {
   const Journal& journal = o.cluster.journal;
   const StoreCheck& check = journal.store_check;
   if (lacks_writes_of(o.replication, check.missing)) return &check.missing;
+  const bool resumed_as_standby =
+      !journal.founding_uid.empty() && !journal.last_restore && o.replication.role == Role::kStandby;
+  if (resumed_as_standby && lacks_writes_of(o.replication, check.found)) return &check.found;
   if (!journal.seeded) return nullptr;
   if (lacks_writes_of(o.replication, check.lost)) return &check.lost;
   return began_empty(journal) && lacks_writes_of(o.replication, check.found) ? &check.found : nullptr;
@@ -144,6 +153,7 @@ Condition earlier_data_condition(const Observed& o) {
   const Journal& journal = o.cluster.journal;
   if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member has started yet"};
   Condition none{type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
+  if (!o.cluster.has_store) none.message += ", but checked no backup store, because spec.backup.store is not set";
   const bool was_standby = o.cluster.starts_as_standby && journal.source_checks == 0;  // in an earlier release
   if (o.cluster.ignores_earlier_data) return none;
   const std::string or_ignore = "set the annotation fairlead.io/ignore-earlier-data=true";

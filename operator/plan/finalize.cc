@@ -66,6 +66,31 @@ bool stray_volumes(Round& r) {
   return false;
 }
 
+// Members accept writes until they stop, so this is checked for as long as one of them answers.
+std::optional<Reclaim> reclaim_if_backup_is_current(Round& r) {
+  if (r.journal.final_backup_outdated) return Reclaim::kRetain;
+  constexpr TimeMs kAnswerTimeoutMs = 60'000, kAnswerCheckMs = 1000;
+  const auto is_ahead = [&](const Endpoint& e) { return e.answered && e.revision > r.o.backup_revision; };
+  const auto may_answer = [&](const Endpoint& e) { return r.o.now_ms - e.unknown_since_ms < kAnswerTimeoutMs; };
+  // Members that the operator cannot reach may still have accepted writes.
+  const bool unknown = !r.o.members.empty() && !r.o.endpoints.empty() &&
+                       std::ranges::none_of(r.o.members, &Member::terminating) &&
+                       std::ranges::none_of(r.o.endpoints, &Endpoint::answered);
+  if (unknown && std::ranges::any_of(r.o.endpoints, may_answer)) {
+    r.block("", "FinalBackup", "waiting for a member to confirm that the final backup has all writes",
+            {rule::kOrderlyDeparture}, false);
+    r.wake_at(r.o.now_ms + kAnswerCheckMs);
+    return std::nullopt;
+  }
+  if (!unknown && (r.o.backup_revision == 0 || std::ranges::none_of(r.o.endpoints, is_ahead))) return Reclaim::kDelete;
+  Journal next = r.journal;
+  next.final_backup_outdated = true;
+  r.write(std::move(next), "VolumesKept",
+          "the data may have changed since the final backup, so the volumes will be retained",
+          {rule::kOrderlyDeparture});
+  return r.acted() ? std::nullopt : std::optional(Reclaim::kRetain);
+}
+
 // If the cluster has a backup store, volumes are deleted only after a final backup. If that fails, they are retained
 // and deletion continues, so that a namespace deletion is not blocked. Returns nullopt while the backup is pending.
 std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
@@ -76,7 +101,7 @@ std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
   if (!r.cluster.has_store || r.cluster.reclaim == Reclaim::kRetain || !had_data) return r.cluster.reclaim;
   const std::string name = final_backup_name(r.cluster),
                     text = "FairleadBackup " + name + " is saving the data before the cluster is deleted";
-  if (r.o.backup && r.o.backup->progress == Progress::kDone) return Reclaim::kDelete;
+  if (r.o.backup && r.o.backup->progress == Progress::kDone) return reclaim_if_backup_is_current(r);
   const bool leaving = std::any_of(r.journal.members.begin(), r.journal.members.end(), [&](const JournalMember& m) {
     const Member* record = find_member(r.o, m.name);
     return m.bound() && (record == nullptr || record->terminating);
@@ -151,7 +176,10 @@ void finalize_cluster(Round& r) {
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;
   if (reclaim != r.cluster.reclaim) {
     return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept",
-                 "retaining the volumes because the final backup could not be taken", {rule::kOrderlyDeparture});
+                 r.journal.final_backup_outdated
+                     ? "retaining the volumes because they may have writes that the final backup lacks"
+                     : "retaining the volumes because the final backup could not be taken",
+                 {rule::kOrderlyDeparture});
   }
   r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all members are deleted", {rule::kOrderlyDeparture});
 }

@@ -47,7 +47,9 @@ class InvariantChecker {
     const Journal &before = j_, &after = w.journal;
     unchanged_.clear();
     for (const ObjectRef& pod : w.pods) unchanged_.insert(pod.name + "/" + pod.resource_version);
-    stays();
+    Journal outdated = before;
+    outdated.final_backup_outdated = true;
+    if (after != outdated) stays();
     demand(w.uid == o_.cluster.uid && w.resource_version == o_.cluster.resource_version, 19,
            "the write of status.intent lacks the cluster's UID and resourceVersion as preconditions");
     demand(after.token.find(o_.cluster.uid) != std::string::npos, 5, "the cluster token lacks the cluster's UID");

@@ -70,6 +70,8 @@ std::string template_id(const Target& target) {
   if (!target.auto_compaction.empty()) text += '\0' + target.auto_compaction;
   if (!target.scheduling.empty()) text += '\0' + target.scheduling;
   if (!target.pods.empty()) text += '\0' + target.pods;
+  if (!target.audit.empty()) text += '\0' + ("audit" + target.audit);
+  if (target.has_limits) text += '\0' + std::string("limits");
   if (target.grown) text += '\0' + std::to_string(target.quota_bytes);
   if (target.bootstrap.mode != BootstrapMode::kStatic) text += '\0' + text_of(target.bootstrap);
   if (target.peers != Transport::kPlain || target.clients != Transport::kPlain) {

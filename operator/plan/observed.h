@@ -53,6 +53,8 @@ struct Target {
   bool grown = false;           // volumes and quota have another size than they had first
   Transport peers = Transport::kPlain, clients = Transport::kPlain;
   std::string pods = {};  // spec.pods as canonical text, opaque here
+  std::string audit = {};   // spec.audit, likewise
+  bool has_limits = false;  // The pods read a limits file. Its contents, Cluster::limits, change without a restart.
 
   bool operator==(const Target&) const = default;
 };
@@ -61,6 +63,8 @@ struct Target {
 struct PodSpec {
   std::string image, resources, auto_compaction, pods;
   bool fix_permissions = false;
+  std::string audit = {};
+  bool has_limits = false;
 
   bool operator==(const PodSpec&) const = default;
 };
@@ -130,6 +134,7 @@ struct LastRestore {
   std::string name, uid;
   TimeMs time_ms = 0;
   Snapshot snapshot;
+  bool backup_due = false;  // The backup that ends the restore has neither finished nor failed.
 
   bool operator==(const LastRestore&) const = default;
 };
@@ -152,6 +157,7 @@ struct StoreCheck {
   std::string error;
   int64_t generation = 0;
   TimeMs retry_ms = 0;
+  std::string store_id;  // of the store that was read
   Snapshot found;  // the newest data of an earlier cluster; its cluster_uid is empty if there is none
   // The search is repeated when a cluster of a pair has lost all data, to compare its own backups with the source's copy.
   ClusterId lost_cluster;
@@ -160,6 +166,7 @@ struct StoreCheck {
   Snapshot missing;
   Snapshot ahead;  // a backup with writes that the adopted volumes lacked
   std::string unused_volume;  // the claim of an earlier cluster's last member, which a bootstrap restore passed over
+  std::string unused_backup;  // a FairleadBackup that is newer than the data of the bootstrap restore
 
   bool operator==(const StoreCheck&) const = default;
 };
@@ -201,6 +208,7 @@ struct Journal {
   StoreCheck store_check;
   std::string env_secrets;      // a hash of the Secrets that spec.pods.env refers to
   int env_secret_changes = 0;   // Each change of that hash starts a rolling update.
+  bool final_backup_outdated = false;  // The data has changed since the backup that precedes the cluster's deletion.
 
   bool operator==(const Journal&) const = default;
 };
@@ -225,6 +233,7 @@ struct Cluster {
   bool restores_volume = false;
   bool has_bootstrap_source = false;  // It does not use the newest data in the cluster's store.
   bool restores_total_loss = false;
+  std::string limits = "{}";           // spec.limits as canonical text
   bool restores_earlier_data = false;  // spec.bootstrap.restoreIfExists, or implied
   bool ignores_earlier_data = false;   // by an annotation
   bool deletion_protection = false;
@@ -324,6 +333,7 @@ struct Pod {
   Transport peers = Transport::kPlain, clients = Transport::kPlain;
   std::string unknown_field;  // of spec.scheduling: the API server has dropped it from this pod
   bool gated = false;  // Its annotation keeps the gate closed.
+  std::string limits;  // the annotation that is its limits file; empty if it has none
 };
 
 struct Agent {
@@ -356,6 +366,7 @@ struct Orphan {
 // What earlier FairleadClusters of this name have left, besides members and claims.
 struct EarlierData {
   std::string backup;                    // the newest complete FairleadBackup
+  Snapshot snapshot;                     // of that FairleadBackup
   bool newer_are_empty = false;          // newer ones were passed over, because their cluster was never written to
   std::string persistent_volume;         // one whose claim is gone
   std::vector<std::string> restore_ids;  // from an orphaned Service, and from retained PersistentVolumes
@@ -504,6 +515,7 @@ struct Observed {
   std::vector<RestoreRequest> restores;  // oldest first
   std::vector<Job> jobs;                 // of the cluster's restores, and the one that lists its store
   std::optional<TaskState> backup;       // of the FairleadBackup that a restore or the cluster's deletion waits for
+  int64_t backup_revision = 0;           // of its snapshot; 0 if it is unknown
   ReplicationState replication;
   SourceState source;
   std::string env_secrets;  // like Journal::env_secrets; empty if there are none, or if one is missing

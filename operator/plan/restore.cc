@@ -37,6 +37,16 @@ void follow_spec_at_once(const Cluster& cluster, Target& target) {
   target.pods = spec.pods;
   target.scheduling = spec.scheduling;
   target.fix_permissions = spec.fix_permissions;
+  target.audit = spec.audit;
+  target.has_limits = spec.has_limits;
+}
+
+// The revisions of two timelines cannot be compared, but their times can.
+bool may_have_later_writes(const Snapshot& backup, const Snapshot& restored) {
+  if (backup.timeline == 0 || restored.timeline == 0)
+    return backup.revision > restored.revision && backup.time_ms > restored.time_ms;
+  if (backup.timeline == restored.timeline) return backup.revision > restored.revision;
+  return backup.revision > 1 && backup.time_ms > restored.time_ms;
 }
 
 // Advances the active restore by one step.
@@ -62,6 +72,8 @@ class Restorer {
     const std::vector<std::string>& done = r_.journal.restore_ids;
     const bool runs_once = !q_.dry_run && !q_.automatic && !q_.id.empty();
     const bool is_done = runs_once && std::ranges::count(done, q_.id) != 0 && !PLANTED(kOperatorRestoresAgain);
+    if (is_done && r_.journal.last_restore && r_.journal.last_restore->backup_due)
+      return waiting("BackingUp", "the data has been restored, and its backup has not finished yet");
     if (is_done && (continues_earlier_data(r_.cluster) || r_.journal.last_restore))
       return {Progress::kDone, "AlreadyRestored",
               "the restore with ID " + q_.id + " has already completed and will not run again"};
@@ -183,7 +195,8 @@ class Restorer {
     if (std::optional<TaskState> no = check_restored_data(*job)) return *no;
     if (q_.dry_run)
       return {Progress::kDone, "DryRunSucceeded", "dry run: would restore " + contents(*snapshot_) + standby_warning()};
-    return record(*snapshot_);
+    // A cluster without a store of its own learns the completed IDs only from this backup.
+    return record(*snapshot_, q_.automatic ? job->restore_ids : std::vector<std::string>());
   }
 
   // Rejects restored data that this cluster must not use.
@@ -202,7 +215,9 @@ class Restorer {
       return refused("EmptySnapshot",
                      "the newest backup, " + snapshot_->location +
                          ", is from before the cluster had any data: to restore it anyway, name it in source");
-    if (!own && !q_.allow_other_cluster && !r_.journal.members.empty()) {
+    const bool may_be_left_over = !q_.automatic && !q_.id.empty() && r_.cluster.restores_earlier_data &&
+                                  !r_.journal.store_check.found.cluster_uid.empty();
+    if (!own && !q_.allow_other_cluster && (!r_.journal.members.empty() || may_be_left_over)) {
       return refused("OtherCluster",
                      "the snapshot is not from this FairleadCluster: set allowOtherCluster to restore it");
     }
@@ -222,8 +237,9 @@ class Restorer {
     return std::nullopt;
   }
 
-  TaskState record(const Snapshot& snapshot) {
+  TaskState record(const Snapshot& snapshot, const std::vector<std::string>& completed_ids = {}) {
     Journal next = r_.journal;
+    add_restore_ids(next, completed_ids);
     next.restore->snapshot = snapshot;
     return write(std::move(next), "SnapshotRestored", "the new volume has " + contents(snapshot),
                  {rule::kIntentBeforeEffect, rule::kValidateBeforeRestore, rule::kRestoreKeepsAccess});
@@ -255,9 +271,8 @@ class Restorer {
     }
     if (std::ranges::count(r_.journal.restore_ids, r_.cluster.bootstrap_id) == 0) return std::nullopt;
     const std::string text =
-        "an earlier cluster began with spec.bootstrap.restore.source, and has saved newer backups since. To restore "
-        "the "
-        "newest one, remove that field. To restore the same source again, " +
+        "an earlier cluster began with spec.bootstrap.restore.source, and has saved newer backups since. "
+        "To restore the newest one, remove that field. To restore the same source again, " +
         or_ignore;
     r_.block("", "EarlierDataUnusable", text, {rule::kEarlierDataIsReported}, true);
     return waiting("EarlierDataUnusable", text);
@@ -272,12 +287,17 @@ class Restorer {
     begin_new_cluster(next, restore_->member, token());
     next.operation = Operation{OperationKind::kRestore, restore_->member.name, "Restored", 0, ""};
     next.restore.reset();
+    if (!q_.source_uid.empty()) next.store_check.unused_volume.clear();  // The user has chosen a claim to restore.
+    if (!q_.automatic)
+      next.store_check.unused_backup.clear();
+    else if (q_.newest && r_.journal.members.empty() && may_have_later_writes(r_.o.earlier.snapshot, *snapshot_))
+      next.store_check.unused_backup = r_.o.earlier.backup;
     close_gate_for_own_data(r_.o, next);
     add_restore_ids(next, {q_.automatic && r_.journal.members.empty() ? r_.cluster.bootstrap_id : "", q_.id});
     // If the cluster is lost before it has reported its own timeline, this point is restored again.
     next.ancestry =
         snapshot_->timeline != 0 ? hex(snapshot_->timeline) + ":" + std::to_string(snapshot_->revision) : "";
-    next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
+    next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_, r_.cluster.has_store};
     next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.revision_bump;
     if (!next.credential.empty()) next.credential = kNoCredentialYet;  // The snapshot may have another root password.
     return write(
@@ -294,7 +314,9 @@ class Restorer {
       return {Progress::kFailed, "Superseded", "the data was restored, but the source has replaced this cluster"};
     if (r_.journal.gate != Gate::kOpen || r_.o.replication.any_gated)
       return waiting("CheckingSource", "the data is restored, and is served once the source is known to be no primary");
-    if (!r_.cluster.has_store || PLANTED(kOperatorRestoreWithoutBackup)) return {Progress::kDone, "Restored", done};
+    // A cluster without a store of its own uses that of the source, as it does for the safety backup.
+    const bool has_store = r_.cluster.has_store || (q_.has_store && q_.safety_backup && !q_.automatic);
+    if (!has_store || PLANTED(kOperatorRestoreWithoutBackup)) return {Progress::kDone, "Restored", done};
     const std::string name = restored_backup_name(r_.cluster.name, *r_.journal.last_restore);
     const std::string text = "FairleadBackup " + name + " is saving the restored data";
     const std::optional<TaskState>& backup = r_.o.backup;
@@ -332,7 +354,55 @@ const RestoreRequest* unfinished(const Round& r, const std::string& uid) {
 const RestoreRequest* active_restore(const Round& r) {
   if (r.journal.restore) return unfinished(r, r.journal.restore->uid);
   const RestoreRequest* last = r.journal.last_restore ? unfinished(r, r.journal.last_restore->uid) : nullptr;
-  return last != nullptr ? last : unfinished(r, "");
+  if (last != nullptr) return last;
+  for (const RestoreRequest& q : r.o.restores)
+    if (q.automatic && q.finished_ms == 0 && r.journal.members.empty() && r.cluster.restores_earlier_data) return &q;
+  return unfinished(r, "");
+}
+
+// A restore with an ID that arrives together with a recreated cluster may have run before, or have been refused, without
+// a record in the store. Returns true while the automatic restore has to wait for such restores to be refused.
+bool refuse_leftover_restores(Round& r, const RestoreRequest& turn) {
+  const bool found_data = r.journal.restore && r.journal.restore->snapshot;
+  if (!found_data || !turn.automatic || !r.journal.members.empty() || r.cluster.begins_with_restore) return false;
+  const bool is_checking = store_is_unchecked(r.cluster) && store_error(r.o).empty();
+  bool waits = false;
+  for (const RestoreRequest& q : r.o.restores) {
+    if (q.finished_ms != 0 || q.automatic || q.dry_run || q.id.empty()) continue;
+    if (std::ranges::count(r.journal.restore_ids, q.id) != 0) continue;
+    waits = true;
+    if (is_checking) continue;
+    r.report_restore({q.name,
+                      {Progress::kFailed, "LeftOver",
+                       "the cluster was created again with its earlier data, and this restore may be left over from "
+                       "before: remove it from your manifests, or create it again if it should replace that data"},
+                      {}});
+  }
+  if (waits) r.wake_at(r.o.now_ms + kRestoreCheckMs);
+  return waits;
+}
+
+// The backup that ends a restore is also taken if the FairleadRestore was deleted after it had replaced the members.
+// Returns true if other restores have to wait.
+bool finish_last_restore(Round& r) {
+  const std::optional<LastRestore>& last = r.journal.last_restore;
+  if (!last || !last->backup_due || r.journal.restore || unfinished(r, last->uid) != nullptr) return false;
+  RestoreRequest request;
+  request.name = last->name;
+  request.uid = last->uid;
+  const TaskState state = Restorer(r, request).step().state;
+  if (state.progress == Progress::kWaiting) {
+    if (state.reason != "BackingUp") return false;
+    r.block("", "Restoring", state.message, {rule::kRestoreOwnLine}, false);
+    r.wake_at(r.o.now_ms + kRestoreCheckMs);
+    set_restore_status(r, state);
+    return true;
+  }
+  Journal next = r.journal;
+  next.last_restore->backup_due = false;
+  r.write(std::move(next), "RestoreEnded", "FairleadRestore " + last->name + ": " + state.message,
+          {rule::kRestoreOwnLine});
+  return true;
 }
 
 void release_restore_volume(Round& r) {
@@ -362,12 +432,13 @@ void delete_restore_jobs(Round& r) {
 
 void restore(Round& r) {
   delete_restore_jobs(r);
-  if (r.acted() || !reconcile_automatic_restore(r)) return;
+  if (r.acted() || !reconcile_automatic_restore(r) || finish_last_restore(r)) return;
   const RestoreRequest* turn = active_restore(r);
   if (turn == nullptr) {
     if (r.journal.restore) release_restore_volume(r);
     return;
   }
+  if (refuse_leftover_restores(r, *turn)) return;
   const RestoreReport report = Restorer(r, *turn).step();
   r.report_restore(report);
   r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.state.message,

@@ -9,7 +9,9 @@
 namespace fairlead::plan {
 namespace {
 
-PodSpec pod_spec_of(const Target& t) { return {t.image, t.resources, t.auto_compaction, t.pods, t.fix_permissions}; }
+PodSpec pod_spec_of(const Target& t) {
+  return {t.image, t.resources, t.auto_compaction, t.pods, t.fix_permissions, t.audit, t.has_limits};
+}
 
 void set_pod_spec(Target& target, const PodSpec& spec) {
   target.image = spec.image;
@@ -17,6 +19,8 @@ void set_pod_spec(Target& target, const PodSpec& spec) {
   target.auto_compaction = spec.auto_compaction;
   target.pods = spec.pods;
   target.fix_permissions = spec.fix_permissions;
+  target.audit = spec.audit;
+  target.has_limits = spec.has_limits;
 }
 
 bool served_previous_image(const Journal& journal, const JournalMember& m) {

@@ -110,7 +110,7 @@ class Scheduler {
     return !id.empty() && std::ranges::count(*s_.key_ids, id) == 0;
   }
 
-  // The user is told while the removed key can probably still be found.
+  // Reports a removed key at once, because a copy of it is more likely to exist now than when a restore needs it.
   void report_missing_key() {
     std::vector<const Backup*> unreadable = own_;
     std::erase_if(unreadable, [&](const Backup* b) { return !lacks_key(*b); });
@@ -122,11 +122,13 @@ class Scheduler {
                          ": add the earlier key to the Secret on a second line, or wait until those backups expire"};
   }
 
-  // After a reseed, or a change of the store or its key, the next backup must not wait for its scheduled time.
+  // The next backup must not wait for its scheduled time after a reseed, after a change of the store or its key, or if
+  // the last one is of an earlier cluster.
   bool last_backup_is_outdated() const {
     if (own_.empty() || !is_good(*own_.back())) return false;
     const BackupStatus& last = own_.back()->status;
     const Snapshot snapshot = last.snapshot.value_or(Snapshot());
+    if (!last.cluster_uid.empty() && last.cluster_uid != o_.cluster_uid) return true;
     return lacks_key(*own_.back()) || (!s_.has_store && !last.store.empty() && last.store != o_.store) ||
            (!o_.seeded_line.empty() && snapshot.timeline != 0 && !is_on_line(snapshot, o_.seeded_line));
   }

@@ -1,4 +1,4 @@
-// Looks once into a new cluster's backup store for the backups of earlier clusters with its name. A Job reads the
+// Looks into a new cluster's backup store for the backups of earlier clusters with its name. A Job reads the
 // store, and the result is recorded in the journal (rule EarlierDataIsReported).
 #include <algorithm>
 
@@ -41,6 +41,7 @@ void record_listing(Round& r, const Job& job) {
   check.pending = false;
   check.error.clear();
   check.generation = check.retry_ms = 0;
+  check.store_id = r.cluster.store_id;
   const auto is_earlier = [&](const Snapshot& s) { return s.cluster_uid != founding_uid(r.cluster); };
   const auto own = std::ranges::find_if_not(job.histories, is_earlier);
   if (check.lost_cluster) {
@@ -67,6 +68,15 @@ void record_result(Round& r, const Job& job) {
   Journal next = r.journal;
   next.store_check.by_restore = true;
   record_check(r, std::move(next), "this image reports no listing, so a test restore will read the store");
+}
+
+// A cluster that has started empty because of a mistyped store must look again once the store is corrected.
+bool store_was_corrected(const Cluster& cluster) {
+  const Journal& journal = cluster.journal;
+  const StoreCheck& check = journal.store_check;
+  return cluster.has_store && !check.store_id.empty() && check.store_id != cluster.store_id &&
+         check.found.cluster_uid.empty() && !check.lost_cluster && !journal.last_restore &&
+         journal.founding_uid.empty();
 }
 
 void record_missing_writes(Round& r) {
@@ -105,6 +115,11 @@ void check_store(Round& r) {
     if (job.task == Task::kList && (!wanted || job.name != name))
       return r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the Job that has read the backup store",
                    {rule::kCheckOwnership});
+  if (!wanted && !check.pending && store_was_corrected(r.cluster)) {
+    Journal next = r.journal;
+    next.store_check.pending = true;
+    return record_check(r, std::move(next), "the backup store has changed, so it is checked again");
+  }
   if (!wanted) return record_missing_writes(r);
   // Under a ResourceQuota, the Job's pod must not take the place of an initial member's.
   if (!r.journal.members.empty() && !r.journal.cluster_id) return;

@@ -234,6 +234,9 @@ void mark_pods(Round& r) {
     if (p->gated && r.journal.gate == Gate::kOpen)
       return r.act(MarkPod{ref(*p), state, voter, certificates, true}, "GateOpened",
                    "allowing the member to serve clients whenever the cluster is a primary", {rule::kAskSourceFirst});
+    if (!p->limits.empty() && p->limits != r.cluster.limits)
+      return r.act(MarkPod{ref(*p), state, voter, certificates, false, r.cluster.limits}, "LimitsUpdated",
+                   "applying spec.limits to the running member", {rule::kIntentBeforeEffect});
     if (p->state == state && p->voter == voter && p->certificates == certificates) continue;
     const MarkPod mark{ref(*p), state, voter, certificates};
     if (p->state != state) {

@@ -47,6 +47,10 @@ void delete_source_cluster(TestWorld& w) {
   configure_store(w);
   w.user(kube::Verb::kDelete, kClusters, {});
 }
+void delete_under_writes(TestWorld& w) {
+  w.clients_write_during_deletion = true;
+  delete_source_cluster(w);
+}
 void deny_last_backup(TestWorld& w) {
   w.jobs.denies_saves = true;
   delete_source_cluster(w);
@@ -79,6 +83,12 @@ void cancel_restore(TestWorld& w) {
   restore(w);
   w.jobs.hangs = true;
   settle(w);
+  w.user(kube::Verb::kDelete, kRestores, {}, {"ns", "r"});
+}
+void delete_restore_late(TestWorld& w) {
+  restore(w);
+  const auto replaced = [&] { return w.server.find(kClusters, {"ns", "demo"})->at("status").contains("lastRestore"); };
+  for (int round = 0; round < 200 && !replaced(); ++round) w.drive_rounds(1);
   w.user(kube::Verb::kDelete, kRestores, {}, {"ns", "r"});
 }
 void restore_foreign(TestWorld& w, const std::string& fields) {
@@ -204,6 +214,8 @@ std::vector<Scenario> backup_scenarios() {
       {"backup schedule keeps the last good", 1, fail_drill, healthy(1) + saved + " backup=Failed/DrillFailed" + two,
        13},
       {"backup before deletion", 1, delete_source_cluster, "gone pods=0 ready=0 volumes=0" + rest + saved + one, 13},
+      {"backup before deletion outdated", 1, delete_under_writes, "gone pods=0 ready=0 volumes=1" + rest + saved + one,
+       13},
       {"backup before deletion denied", 1, deny_last_backup, "gone pods=0 ready=0 volumes=1" + rest + denied, 13},
       {"restore in place", 3, restore, healthy(3, 3) + in_place, 197, "Delete", list, "Auto"},
       {"restore in place of one", 1, restore, healthy(1, 1) + in_place, 31},
@@ -215,6 +227,7 @@ std::vector<Scenario> backup_scenarios() {
       {"restore without its safety backup", 1, deny_safety_backup,
        healthy(1) + saved + denied + " restore=Failed/SafetyBackupFailed" + one, 61},
       {"restore cancelled", 1, cancel_restore, healthy(1) + saved + one, 23},
+      {"restore deleted too late", 1, delete_restore_late, healthy(1, 1) + saved + saved + saved + " stored=3", 61},
       {"restore of another cluster", 1, restore_other, healthy(1) + " restore=Failed/OtherCluster" + one, 61},
       {"restore with passwords", 1, restore_locked, healthy(1) + " restore=Failed/AuthEnabledInSnapshot" + one, 61},
       {"restore with passwords reset", 1, restore_unlocked, healthy(1, 1) + saved + restored + two, 61},

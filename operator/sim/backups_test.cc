@@ -101,12 +101,84 @@ TEST_F(Backups, ABootstrapRestoreReportsTheVolumesThatItPassesOver) {
   change(w, kClusters, "demo", R"({"storage": {"reclaim": "Retain"}})");
   back_up(w);
   Json spec = get(kClusters, "demo")["spec"];
+  const std::string claim = "data-" + w.member(0);
   w.user(kube::Verb::kDelete, kClusters, {});
   settle();
   spec["bootstrap"]["mode"] = "Restore";
   create(w, kClusters, "demo", spec.dump());
   settle();
   EXPECT_EQ(w.status_and_reason("EarlierData"), "True/UnusedData");
+  EXPECT_EQ(restore(R"({"allowOtherCluster": true, "source": {"dataVolume": ")" + claim + R"("}})"), "Restored");
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "False/NoEarlierData");
+}
+
+TEST_F(Backups, ABootstrapRestoreReportsANewerBackupInAnotherStore) {
+  back_up(w, "old");
+  Json spec = get(kClusters, "demo")["spec"];
+  change(w, kClusters, "demo", R"({"backup": {"store": {"s3": {"bucket": "other"}}}})");
+  settle();
+  w.server.advance_ms(60'000);
+  create(w, kBackups, "new", "{}");
+  settle();
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  spec["bootstrap"]["restoreIfExists"] = true;
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  EXPECT_EQ(served().origin, location("old"));
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "True/UnusedData");
+  EXPECT_EQ(restore(R"({"allowOtherCluster": true, "source": {"backup": "new"}})"), "Restored");
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "False/NoEarlierData");
+}
+
+TEST_F(Backups, ARestoreThatIsLeftOverDoesNotReplaceTheDataOfARecreatedCluster) {
+  back_up(w);
+  w.jobs.stored["s3://b/etcd.db"].contents = {50, 50, "theirs", ""};
+  Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  spec["bootstrap"]["restoreIfExists"] = true;
+  create(w, kClusters, "demo", spec.dump());
+  create(w, kRestores, "plain", R"({"source": {"path": "etcd.db"}})");
+  EXPECT_EQ(restore(R"({"source": {"path": "etcd.db"}, "id": "once", "allowOtherCluster": true})"), "LeftOver");
+  EXPECT_EQ(ops::task_state_of(get(kRestores, "plain")).reason, "OtherCluster");
+  EXPECT_NE(served().origin, "s3://b/etcd.db");
+}
+
+TEST_F(Backups, AClusterWithoutAStoreOfItsOwnRemembersARestoreByItsBackups) {
+  const std::string store = R"({"store": {"s3": {"bucket": "b"}}})";
+  create(w, kBackups, "before", store);
+  settle();
+  const std::string once = R"({"source": {"backup": "before"}, "id": "once", "allowOtherCluster": true})";
+  EXPECT_EQ(restore(once), "Restored");
+  const std::string after_restore = last_restored_backup();
+  Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  spec["bootstrap"]["restoreIfExists"] = true;
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  EXPECT_EQ(served().origin, after_restore);
+  create(w, kRestores, "again", once);
+  settle();
+  EXPECT_EQ(ops::task_state_of(get(kRestores, "again")).reason, "AlreadyRestored");
+}
+
+TEST_F(Backups, ACorrectedStoreIsCheckedAgain) {
+  back_up(w);
+  Json spec = get(kClusters, "demo")["spec"];
+  const Json store = spec["backup"]["store"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  spec["backup"]["store"]["s3"]["prefix"] = "typo";
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  const auto message = [&] { return w.server.find(kClusters, {"ns", "demo"})->at("status").at("conditions").dump(); };
+  EXPECT_EQ(message().find("the backup store, under the UID"), std::string::npos);
+  change(w, kClusters, "demo",
+         Json{{"backup", {{"store", {{"s3", {{"prefix", store["s3"].value("prefix", Json())}}}}}}}}.dump());
+  settle();
+  EXPECT_NE(message().find("the backup store, under the UID"), std::string::npos);
 }
 
 TEST_F(Backups, RootHasTodaysPasswordAfterARestore) {
@@ -257,6 +329,19 @@ TEST_F(Backups, AStandbyNamesTheCopiedCertificateThatExpires) {
   settle();
   EXPECT_TRUE(kube::string_at(w.condition("PairHealthy"), {"message"})
                   .starts_with("the client certificate in Secret source expires at 2026-04-01"));
+}
+
+TEST_F(Backups, AScheduleBacksUpARecreatedClusterAtOnce) {
+  configure_store(w);
+  create(w, kSchedules, "s", R"({"schedule": "@yearly", "immediate": true})");
+  settle();
+  const Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  const size_t before = w.jobs.stored.size();
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  EXPECT_EQ(w.jobs.stored.size(), before + 1);
 }
 
 TEST_F(Backups, RetentionKeepsABackupThatIsAheadOfTheVolumes) {

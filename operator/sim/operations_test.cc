@@ -29,6 +29,23 @@ std::string status_and_reason(const TestWorld& world, const std::string& name) {
   return text;
 }
 
+TEST(Limits, OnlyAddingThemReplacesThePods) {
+  TestWorld world(Json::object({{"replicas", 3}}));
+  const auto pod_after = [&](const Json& limits) {
+    world.user(kube::Verb::kMergePatch, ops::gvr::kClusters, {{"spec", {{"limits", limits}}}});
+    EXPECT_TRUE(world.drive()) << world.end_state();
+    return *world.server.find(kube::gvr::kPods, {"ns", world.member(0)});
+  };
+  const Json without = pod_after(nullptr);
+  const Json added = pod_after(Json::parse(R"({"quotas": [{"prefix": "/a/*/", "keys": 1}]})"));
+  const Json changed = pod_after({{"mode", "Report"}});
+  EXPECT_NE(kube::uid_of(without), kube::uid_of(added));
+  EXPECT_EQ(kube::uid_of(added), kube::uid_of(changed));
+  EXPECT_EQ(kube::string_at(changed, {"metadata", "annotations", "fairlead.io/limits"}),
+            R"({"mode":"Report","quotas":[{"keys":1,"prefix":"/a/*/"}]})");
+  EXPECT_EQ(pod_after(nullptr)["spec"]["volumes"], without["spec"]["volumes"]);
+}
+
 TEST(Operations, EndWithAResultAndGoAfterAWhile) {
   TestWorld world(Json::object({{"replicas", 3}}));
   ASSERT_TRUE(world.drive());

@@ -47,7 +47,7 @@ void RaftMembers::tick() {
   for (int i = 0; i < kHeartbeatsPerTick; ++i) advance_time();
   for (Container* c : running()) c->process->send_snapshots();
   deliver_messages();
-  send_client_writes();
+  if (!clients_paused_) send_client_writes();
   count_lost_writes();
   update_pod_statuses();
 }

@@ -104,7 +104,8 @@ class RaftMembers : public member::Client {
   uint64_t changes() const { return changes_; }                         // calls of change() since the faults were set
   uint64_t faults_hit() const { return faults_hit_; }                   // calls that had a fault injected
   int restarts_without_data() const { return restarts_without_data_; }  // members started after losing their data
-  uint64_t committed_writes() const;                                    // acknowledged to the clients of all clusters
+  void pause_clients(bool paused) { clients_paused_ = paused; }
+  uint64_t committed_writes() const;     // acknowledged to the clients of all clusters
   uint64_t lost_writes() const;          // acknowledged writes missing on a voter; must be 0
   bool auth_enabled() const;             // true if any running cluster has authentication enabled
   bool is_ready(const Json& pod) const;  // like /readyz: a voter in a cluster with a quorum
@@ -175,6 +176,7 @@ class RaftMembers : public member::Client {
   int restarts_without_data_ = 0;
   int64_t revision_max_ = 0;  // highest revision acknowledged by any cluster
   bool revision_decreased_ = false;
+  bool clients_paused_ = false;
 
   ChooseFault choose_fault_;
   std::function<void()> crash_;

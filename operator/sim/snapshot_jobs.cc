@@ -22,6 +22,7 @@ Json failure(const char* reason) { return {{"reason", reason}, {"message", "as s
 Json manifest(const std::string& url, const SnapshotJobs::StoredSnapshot& s) {
   return {{"location", url},
           {"name", s.name},
+          {"note", s.note},
           {"created", kube::format_time(s.time_ms)},
           {"timeline", hex(s.timeline)},
           {"revision", s.contents.revision},

@@ -44,6 +44,23 @@ Json tls(const char* mode) {
   return spec;
 }
 
+TEST(Tls, ANewClusterWaitsForItsRootPassword) {
+  Json spec = tls("Auto");
+  spec["auth"]["rootSecretName"] = "root";
+  TestWorld w(spec);
+  EXPECT_TRUE(w.drive());
+  EXPECT_EQ(w.count(kube::gvr::kPods), 0u);
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/RootSecretUnusable");
+  w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
+         {{"apiVersion", "v1"},
+          {"kind", "Secret"},
+          {"metadata", {{"name", "root"}, {"namespace", "ns"}}},
+          {"data", {{"password", base64("secret")}}}},
+         {"ns", "root"});
+  EXPECT_TRUE(w.drive());
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
+}
+
 TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
   TestWorld w(tls("Secret"));
   Given given(w);

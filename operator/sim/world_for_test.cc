@@ -92,6 +92,8 @@ ops::Outcome TestWorld::round() {
   replication.tick();
   kubelet.step();
   server.advance_ms(kRoundMs);
+  const ObjectPtr cluster = server.find(ops::gvr::kClusters, kKey);
+  members.pause_clients(cluster != nullptr && kube::is_terminating(*cluster) && !clients_write_during_deletion);
   members.tick();
   return outcome;
 }

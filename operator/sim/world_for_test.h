@@ -65,7 +65,8 @@ struct TestWorld {
   RecordedMembers recorded_members{members};
   std::unique_ptr<Client> client;  // the operator's connection to `server`
   std::unique_ptr<Process> process;
-  int processes = 0;                      // number of operator starts
+  int processes = 0;  // number of operator starts
+  bool clients_write_during_deletion = false;
   std::function<void()> after_reconcile;  // called after each reconciliation, before the simulation advances
   uint64_t round_start_version = 0;       // the API server's resourceVersion when the round began
   uint64_t reads_to_converge = 0;         // number of API reads by the operator until convergence

@@ -1,5 +1,5 @@
-# Backs up the cluster "demo" to a volume every day. To survive the loss of the Kubernetes cluster, use a bucket
-# instead: see docs/kubernetes/backup.md.
+# Backs up the cluster "demo" to a volume every day. To survive the loss of the Kubernetes cluster, name a bucket
+# in the cluster's spec.backup.store instead, which a recreated cluster also checks: see docs/kubernetes/backup.md.
 apiVersion: fairlead.io/v1alpha1
 kind: FairleadBackupSchedule
 metadata:

@@ -99,6 +99,94 @@ spec:
                     type: string
                     pattern: '^([1-9][0-9]*(s|m|h)?|[1-9][0-9]{0,3}d)$'
                     maxLength: 16
+              limits:
+                description: Quotas by key prefix, and rate limits by user. A change applies to the running pods, but adding or removing the whole field replaces them one at a time.
+                type: object
+                properties:
+                  mode:
+                    description: Whether a request above a limit is rejected (Enforce), or only counted and logged (Report).
+                    type: string
+                    enum: [Enforce, Report]
+                    default: Enforce
+                  quotas:
+                    description: At its quota, a prefix rejects new keys. A key counts for every prefix that it starts with.
+                    type: array
+                    maxItems: 256
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys: [prefix]
+                    items:
+                      type: object
+                      required: [prefix]
+                      x-kubernetes-validations:
+                      - rule: has(self.bytes) || has(self.keys)
+                        message: a quota needs bytes, keys or both
+                      properties:
+                        prefix:
+                          description: The key prefix, in printable ASCII. A * must be followed by a slash, and stands for any text up to that slash. Each match has a quota of its own.
+                          type: string
+                          pattern: '^([ -)+-~]|\*/)*$'
+                          maxLength: 256
+                        bytes:
+                          description: The size of the keys, their values and their history, such as 512Mi. Updates of existing keys may exceed it by a quarter.
+                          type: string
+                          pattern: '^[1-9][0-9]{0,11}$|^[1-9][0-9]{0,4}(\.[0-9]{1,3})?([KMGT]i|[kMGT])B?$'
+                        keys:
+                          description: The number of keys.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                        mode:
+                          description: Overrides limits.mode for this quota.
+                          type: string
+                          enum: [Enforce, Report]
+                  rateLimits:
+                    description: Limits on the requests that a user may send to each member.
+                    type: array
+                    maxItems: 256
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys: [user]
+                    items:
+                      type: object
+                      required: [user, requestsPerSecond]
+                      properties:
+                        user:
+                          description: A user, or the common name of a client certificate. The value * gives each of the other users a limit of its own.
+                          type: string
+                          minLength: 1
+                          maxLength: 128
+                          pattern: '^[^\x00-\x1f\x7f]*$'
+                        requestsPerSecond:
+                          description: The rate that the user may sustain.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                        burst:
+                          description: The number of requests that the user may send at once. If unset, it equals requestsPerSecond.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                        mode:
+                          description: Overrides limits.mode for this user.
+                          type: string
+                          enum: [Enforce, Report]
+              audit:
+                description: Makes each member write an audit log to /var/lib/fairlead/audit on its volume. A change replaces the pods one at a time.
+                type: object
+                properties:
+                  events:
+                    description: The kinds of call to log. If unset, all but Reads are logged.
+                    type: array
+                    minItems: 1
+                    x-kubernetes-list-type: set
+                    items: {type: string, enum: [Writes, Denials, Logins, Snapshots, Admin, Reads]}
+                  size:
+                    description: The space that the log may use on each volume, in Mi or Gi. Older lines are deleted.
+                    type: string
+                    pattern: '^[1-9][0-9]{0,5}[MG]i$'
+                    default: 64Mi
+                  strict:
+                    description: Whether a member rejects the calls that it would log while it cannot write its log. Otherwise it drops their lines.
+                    type: boolean
               scheduling:
                 description: Scheduling constraints for member pods. The fields are those of a pod spec. A change replaces the pods one at a time.
                 type: object
@@ -757,6 +845,7 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   envSecrets: {type: string, maxLength: 64, description: A hash of the Secrets that spec.pods.env refers to.}
                   envSecretChanges: {type: integer, format: int32, description: Number of times that those Secrets have changed. Each change starts a rolling update.}
+                  finalBackupOutdated: {type: boolean, description: "The keys have changed since the final backup, so the deleted cluster keeps its volumes."}
                   restoreIDs:
                     description: The IDs of completed FairleadRestores.
                     type: array
@@ -789,6 +878,7 @@ spec:
                       uid: {type: string, maxLength: 64}
                       time: {type: string, format: date-time}
                       snapshot: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                      backupDue: {type: boolean}
                   operation:
                     description: The membership change in progress.
                     type: object
@@ -817,6 +907,8 @@ spec:
                           retention: {type: string, maxLength: 16}
                       pods: {type: object, x-kubernetes-preserve-unknown-fields: true}
                       scheduling: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                      audit: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                      hasLimits: {type: boolean}
                       grown: {type: boolean}
                       protocols:
                         type: object
