@@ -10,7 +10,7 @@ fairlead_benchmark(fairlead-bench
   SOURCES generator/watch_lists_load.cc generator/probes.cc
   SOURCES kubernetes/kubernetes_cache.cc kubernetes/kubernetes_connections.cc
   SOURCES kubernetes/kubernetes_load.cc kubernetes/kubernetes_writer.cc
-  SOURCES generator/list_load.cc generator/watch_load.cc zookeeper/zookeeper_load.cc
+  SOURCES generator/flood_load.cc generator/list_load.cc generator/watch_load.cc zookeeper/zookeeper_load.cc
   DEPS fairlead_bench_common fairlead_net fairlead_io)
 fairlead_benchmark(fairlead-bench-grpc SOURCES generator/load_grpc.cc DEPS fairlead_bench_common fairlead_proto_grpc)
 fairlead_test(bench_test SOURCES generator/bench_test.cc kubernetes/kubernetes_test.cc

@@ -124,6 +124,8 @@ int main(int argc, char** argv) {
                                                      {"kubernetes-trial", bench::run_kubernetes},
                                                      {"leases", bench::run_leases},
                                                      {"list", bench::run_list},
+                                                     {"flood-lists", bench::run_flood},
+                                                     {"flood-watches", bench::run_flood},
                                                      {"watch", bench::run_watch},
                                                      {"watch-lists", bench::run_watch_lists},
                                                      {"watch-bursts", bench::run_watch},

@@ -37,6 +37,7 @@ Result<std::string> run_gateway(io::RealWorld& world, const Options& options);  
 Result<std::string> run_kubernetes(io::RealWorld& world, const Options& options);
 Result<std::string> run_leases(io::RealWorld& world, const Options& options);
 Result<std::string> run_list(io::RealWorld& world, const Options& options);
+Result<std::string> run_flood(io::RealWorld& world, const Options& options);  // flood-lists, flood-watches
 Result<std::string> run_watch_lists(io::RealWorld& world, const Options& options);
 Result<std::string> run_watch(io::RealWorld& world, const Options& options);
 Result<std::string> run_first_read(io::RealWorld& world, const Options& options);

@@ -82,7 +82,7 @@ verb_bench() {
   fi
   case " $* " in *" -h "* | *" --help "*)
     case $1 in
-      archive | replication) exec python3 -B "$root/bench/features/$1.py" --help ;;
+      archive | replication | sharing | swap) exec python3 -B "$root/bench/features/$1.py" --help ;;
       kubernetes | zookeeper) exec python3 -B "$root/bench/$1/$1.py" --help ;;
     esac
     exec "$root/bench/run" --help
@@ -101,6 +101,18 @@ verb_bench() {
     bench_programs fairleadctl fairlead-bench
     say "The $1 benchmark"
     exec python3 -B "$root/bench/features/$1.py" "${@:2}"
+  fi
+  if [ "${1:-}" = sharing ]; then
+    bench_programs fairlead-bench
+    go_programs etcd
+    say "Sharing a member"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/sharing.py" "${@:2}"
+  fi
+  if [ "${1:-}" = swap ]; then
+    bench_programs fairleadctl
+    go_programs etcd
+    say "Replacing etcd in place"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/swap.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
     bench_programs fairlead-bench
