@@ -1,9 +1,11 @@
 # syntax=docker/dockerfile:1
-# Two images, for amd64 or arm64:
+# Four images, for amd64 or arm64:
 #   docker build --target server   -t fairlead .
 #   docker build --target operator -t fairlead-operator .
+#   docker build --target etcd     -t etcd:TAG .          in the shape of etcd's image; docs/migrate.md explains the tag
+#   docker build --target bitnami  -t fairlead-bitnami .  for Bitnami's chart
 # Add --build-arg FAIRLEAD_COMMIT=$(git rev-parse --short=12 HEAD) to set the commit that --version prints.
-# packaging/image/rootfs.py selects their files. They run as user 65532, also with a read-only root file system.
+# packaging/image/rootfs.py selects their files. The first two run as user 65532. All work with a read-only root file system.
 
 ARG DEBIAN_SUITE=bookworm
 FROM debian:${DEBIAN_SUITE}-slim AS build
@@ -27,6 +29,25 @@ WORKDIR /var/lib/fairlead
 VOLUME /var/lib/fairlead
 EXPOSE 2379 2380
 ENTRYPOINT ["fairlead"]
+
+FROM build AS build-drop-in
+RUN for kind in etcd bitnami; do python3 packaging/image/rootfs.py $kind build/bin /rootfs/$kind || exit; done
+
+FROM scratch AS etcd
+COPY --from=build-drop-in /rootfs/etcd /
+ENV PATH=/usr/local/bin
+WORKDIR /var/lib/etcd
+EXPOSE 2379 2380
+CMD ["/usr/local/bin/etcd"]
+
+FROM scratch AS bitnami
+COPY --from=build-drop-in /rootfs/bitnami /
+ENV PATH=/usr/local/bin:/usr/bin
+USER 1001
+WORKDIR /opt/bitnami/etcd
+EXPOSE 2379 2380
+ENTRYPOINT ["/opt/bitnami/scripts/etcd/entrypoint.sh"]
+CMD ["/opt/bitnami/scripts/etcd/run.sh"]
 
 FROM build AS build-operator
 ARG FAIRLEAD_COMMIT

@@ -140,14 +140,14 @@ def main() -> None:
     for image in images:
         sbom.add_image(image, compiled_in[image.architecture])
     for arch, packages in compiled_in.items():
-        archive = Path(release, f"fairlead-{version}-linux-{arch}.tar.gz")
-        with tarfile.open(archive) as tar:
-            programs = {
-                Path(member.name).name: content(tar, member)
-                for member in tar
-                if member.isfile() and member.mode & 0o100 and member.name.count("/") == 1
-            }
-        sbom.add_file(archive, programs, packages)
+        for archive in (*Path(release).glob(f"etcd-v*-linux-{arch}-*.tar.gz"), Path(release, f"fairlead-{version}-linux-{arch}.tar.gz")):
+            with tarfile.open(archive) as tar:
+                programs = {
+                    Path(member.name).name: content(tar, member)
+                    for member in tar
+                    if member.isfile() and member.mode & 0o100 and member.name.count("/") == 1
+                }
+            sbom.add_file(archive, programs, packages)
         without_aliases = {name: data for name, data in programs.items() if name not in ALIASES}
         sbom.add_file(Path(release, f"fairlead_{version}_{arch}.deb"), without_aliases, packages)
     for chart in sorted(Path(release).glob("*.tgz")):

@@ -1,6 +1,6 @@
 # Publishes a release when a tag such as v0.3.0 is pushed: the images to REGISTRY/OWNER, the charts to REGISTRY/OWNER/charts, and the
 # files of ./dev package as a GitHub release. OWNER is the repository's owner. Set the repository variable REGISTRY to the host name of
-# GitHub's container registry. After the first release, check in the settings of the four packages that they are public.
+# GitHub's container registry. After the first release, check in the settings of the six packages that they are public.
 # ./dev tidy checks this workflow with actionlint, but it has not run on GitHub yet.
 name: Release
 

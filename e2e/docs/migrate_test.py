@@ -1,5 +1,6 @@
 """Follows docs/migrate.md with a three-member etcd cluster that has TLS and authentication."""
 
+import re
 import signal
 
 from administrator import BACKUP, INSTALL, MEMBERS, SECURITY, USERS, Administrator
@@ -134,7 +135,13 @@ def test_by_the_data_directory_and_back(site):
     reader.check(DATA)
 
     reader.put("/data/newer", "from-fairlead")
-    admin.run(PAGE["back-save"])
+    for host in reader.members:
+        host.run(PAGE["back-stop"])
+        host.run("! timeout 60 etcd --data-dir /var/lib/etcd/default")
+    entries = {host: [int(n) for n in re.findall(r"term (\d+), index (\d+)", host.run(PAGE["back-save"]))[0]] for host in reader.members}
+    admin.run(f"scp root@{max(entries, key=entries.get).address}:/root/own.db /root/snapshot.db")
+    for host in reader.members:
+        admin.run(f"scp /root/snapshot.db root@{host.address}:/root/snapshot.db")
     for host in reader.members:
         own = f"--name {host.name} --initial-advertise-peer-urls https://{host.address}:2380"
         host.run(PAGE["back-restore"].replace("--name infra0 --initial-advertise-peer-urls https://10.0.1.10:2380", own))

@@ -49,6 +49,8 @@ import_image() {
 
 # Places that container runtimes and kubelet have compiled in; node.sh covers them for itself alone.
 covered_places=(/run/containerd /var/lib/cni /var/lib/kubelet /var/log/pods /var/log/containers /tmp/hostpath_pv)
+# With FAIRLEAD_KUBEADM set, there is no control plane, and the nodes wait for kubeadm.
+[ -z "${FAIRLEAD_KUBEADM:-}" ] || covered_places+=(/etc/kubernetes /var/lib/etcd)
 
 # Processes that outlive a script are recorded by ID and start time, so that no other process, which
 # happens to have got the same ID later, is ever ended in their place.

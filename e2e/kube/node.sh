@@ -16,6 +16,7 @@ cover_places() {
     case $place in
       /tmp/hostpath_pv) mount --bind "$state_dir/volumes" "$place" ;;
       /var/lib/kubelet) mount --bind "$node_dir/kubelet" "$place" ;;
+      /etc/kubernetes | /var/lib/etcd) mkdir -p "$node_dir/${place##*/}" && mount --bind "$node_dir/${place##*/}" "$place" ;;
       *) mount -t tmpfs -o mode=755 tmpfs "$place" ;;
     esac
   done
@@ -32,12 +33,28 @@ fake_sysctls() {
   done
 }
 
+# Does the job of kubelet's systemd unit: kubelet exits until kubeadm has written its configuration.
+kubelet_for_kubeadm() {
+  while sleep 1; do
+    [ ! -e /var/lib/kubelet/config.yaml ] || "$kube_bin/kubelet" --config=/var/lib/kubelet/config.yaml \
+      --kubeconfig=/etc/kubernetes/kubelet.conf --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf \
+      --container-runtime-endpoint="unix://$containerd_socket" --cgroup-root="$cgroup_root" --node-ip="$node_ip" || true
+  done
+}
+
 cover_places
 fake_sysctls
 join_network "$node_ip"
 cd "$node_dir"
 start "containerd-$node" containerd -c "$node_dir/containerd.toml"
 wait_for 300 "containerd" ctr -a "$containerd_socket" version
+if [ -n "${FAIRLEAD_KUBEADM:-}" ]; then
+  . "$root/e2e/kube/configs.sh"
+  cgroup_root=$(cgroup_root)
+  echo "$node" >/proc/sys/kernel/hostname
+  start "kubelet-$node" kubelet_for_kubeadm
+  watch_over
+fi
 start "kubelet-$node" "$kube_bin/kubelet" --config="$node_dir/kubelet.yaml" --kubeconfig="$state_dir/$node.kubeconfig" \
   --node-ip="$node_ip" --hostname-override="$node" --node-labels="topology.kubernetes.io/zone=$zone"
 start "proxy-$node" "$kube_bin/kube-proxy" --kubeconfig="$state_dir/proxy.kubeconfig" --proxy-mode=iptables \

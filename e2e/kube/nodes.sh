@@ -17,7 +17,7 @@ attach_to_bridge() {
 start_node() {
   use_node "$1"
   rm -rf --one-file-system "$node_dir/containerd-state" "$node_dir/ipam"
-  in_background "$node" unshare --mount --propagation private --net --pid --fork --kill-child --mount-proc \
+  in_background "$node" unshare --mount --propagation private --net --uts --pid --fork --kill-child --mount-proc \
     env "node=$node" bash "$root/e2e/kube/node.sh"
   attach_to_bridge "$node" "$node_ip"
 }

@@ -149,6 +149,15 @@ make_pki
 for name in admin controller-manager scheduler proxy; do kubeconfig "$name"; done
 for name in $(node_names); do prepare_node "$name"; done
 make_network
+if [ -n "${FAIRLEAD_KUBEADM:-}" ]; then
+  export root kube_bin FAIRLEAD_STATE=$state_dir
+  for name in $(node_names); do
+    start_node "$name"
+    wait_for 300 "containerd" ctr -a "$containerd_socket" version || explain_and_fail "containerd of $name did not start"
+  done
+  pause_image
+  exit 0
+fi
 start_control
 start_services
 for name in $(node_names); do start_node "$name"; done

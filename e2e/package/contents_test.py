@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT, Member, Process, run
-from release import CPUS, DEBS, IMAGES, NAMES, NATIVE, RELEASE, VERSION, unpack_archive
+from release import CPUS, DEBS, ETCD_VERSION, IMAGES, NAMES, NATIVE, RELEASE, TAGS, VERSION, unpack_archive
 
 PROGRAMS = "fairlead", "fairleadctl", "kubectl-fairlead"
 CLIENT_UNITS = "fairlead-archive", "fairlead-replicate"
@@ -87,6 +87,13 @@ def test_archive_runs_without_libraries(work, arch, archive):
     assert VERSION in run(*chroot(archive, arch), "/kubectl-fairlead", "--version").stdout
 
 
+def test_archive_in_the_layout_of_etcd(work, arch):
+    name = f"etcd-v{ETCD_VERSION}-linux-{arch}"
+    run("tar", "-C", work, "-xzf", RELEASE / f"{name}-fairlead-{VERSION}.tar.gz")
+    for command in ("/etcd --version", "/etcdctl version", "/etcdutl version"):
+        assert ETCD_VERSION in run(*chroot(work / name, arch), *command.split()).stdout
+
+
 def test_package_runs_without_libraries(work, arch, deb):
     check_server(work, chroot(deb, arch), "/usr/bin")
 
@@ -150,10 +157,10 @@ def test_names_and_certificates_of_another_distribution(private_network, work, p
     assert run(*client, f"--endpoints=https://{host}:1379", "put", "a", "b", env=env).stdout == "OK\n"
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", TAGS)
 def test_image_runs(work, arch, name):
     image, root = work / "image", work / "root"
-    run("skopeo", "copy", f"--override-arch={arch}", f"oci-archive:{IMAGES}:localhost/{name}:{VERSION}", f"dir:{image}")
+    run("skopeo", "copy", f"--override-arch={arch}", f"oci-archive:{IMAGES}:localhost/{name}:{TAGS[name]}", f"dir:{image}")
     manifest = json.loads((image / "manifest.json").read_text())
     config, layer = (image / blob["digest"].removeprefix("sha256:") for blob in (manifest["config"], *manifest["layers"]))
     assert json.loads(config.read_text())["architecture"] == arch
@@ -165,6 +172,11 @@ def test_image_runs(work, arch, name):
     if name == "fairlead":
         run(*prefix, "/bin/chown", "65532:65532", "/var/lib/fairlead")
         check_server(work, prefix, "/usr/local/bin", "/var/lib/fairlead/data")
+    elif name == "etcd":
+        check_server(work, chroot(root, arch), "/usr/local/bin", "/var/lib/etcd")
+    elif name == "fairlead-bitnami":
+        assert run(*prefix, "/bin/bash", "-c", "echo $MACHTYPE").stdout.startswith(CPUS[arch])
+        assert VERSION in run(*prefix, "/opt/bitnami/etcd/bin/etcd", "--version").stdout
     else:
         assert VERSION in run(*prefix, "/usr/local/bin/fairlead-operator", "--version").stdout
         assert (root / "usr/share/zoneinfo/Europe/Berlin").exists()

@@ -6,11 +6,11 @@ import secrets
 
 import pytest
 from harness import free_port, run
-from release import DEBS, NAMES, VERSION, push, start_registry
+from release import DEBS, NAMES, TAGS, VERSION, push, start_registry
 
 
-def manifest(repository: str) -> dict:
-    return json.loads(run("skopeo", "inspect", "--raw", "--tls-verify=false", f"docker://{repository}:{VERSION}").stdout)
+def manifest(repository: str, tag: str = VERSION) -> dict:
+    return json.loads(run("skopeo", "inspect", "--raw", "--tls-verify=false", f"docker://{repository}:{tag}").stdout)
 
 
 def images_of(chart: str, *flags: str) -> set[str]:
@@ -20,8 +20,8 @@ def images_of(chart: str, *flags: str) -> set[str]:
 def test_charts_default_to_the_pushed_images(work):
     path = f"{start_registry(work)}/team/a"
     assert f"helm install demo oci://{path}/charts/fairlead --plain-http" in push(path, "--plain-http").stdout
-    for name in NAMES:
-        assert [image["platform"]["architecture"] for image in manifest(f"{path}/{name}")["manifests"]] == list(DEBS)
+    for name, tag in TAGS.items():
+        assert [image["platform"]["architecture"] for image in manifest(f"{path}/{name}", tag)["manifests"]] == list(DEBS)
     assert images_of(f"{path}/charts/fairlead-operator", "--plain-http") == {f"{path}/{name}:{VERSION}" for name in NAMES}
     assert images_of(f"{path}/charts/fairlead", "--plain-http", "--set=proxy.enabled=true") == {f"{path}/fairlead:{VERSION}"}
 

@@ -17,6 +17,8 @@ assert NATIVE in DEBS, "run ./dev package first"
 VERSION = DEBS[NATIVE].stem.split("_")[1]
 IMAGES = RELEASE / f"fairlead-{VERSION}-images.tar.gz"
 NAMES = "fairlead", "fairlead-operator"  # of images and charts
+ETCD_VERSION = (ROOT / "base/version.h").read_text().partition('kEtcdVersion = "')[2].partition('"')[0]
+TAGS = dict.fromkeys((*NAMES, "fairlead-bitnami"), VERSION) | {"etcd": f"{ETCD_VERSION}-fairlead.{VERSION}"}  # of all images
 
 
 def unpack_archive(directory: Path, arch: str = NATIVE) -> Path:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bundle.py TAG ARCHIVE...: joins archives from mkimage.py into multi-architecture images with this TAG, on standard output.
+"""bundle.py ARCHIVE...: joins archives from mkimage.py into multi-architecture images, on standard output. Each keeps its last TAG.
 
 The result is a reproducible tar file of an OCI image layout. It also has the manifest.json that Podman and Docker's classic image store
 read. That format has one image for each name, so there TAG is the first architecture in alphabetical order, and others are TAG-ARCH.
@@ -29,7 +29,7 @@ def path_of(descriptor: Json) -> str:
     return "blobs/" + descriptor["digest"].replace(":", "/")
 
 
-def bundle(tag: str, paths: list[str]) -> dict[str, bytes]:
+def bundle(paths: list[str]) -> dict[str, bytes]:
     files = {"oci-layout": b'{"imageLayoutVersion": "1.0.0"}'}
 
     def blob(media_type: str, data: bytes) -> Json:
@@ -43,7 +43,7 @@ def bundle(tag: str, paths: list[str]) -> dict[str, bytes]:
             (image,) = json.loads(content(archive, "manifest.json"))
             config = content(archive, image["Config"])
             layers = [blob(OCI + "layer.v1.tar+gzip", gzip.compress(content(archive, name), 4, mtime=0)) for name in image["Layers"]]
-        variants = images.setdefault(f"{image['RepoTags'][0].rpartition(':')[0]}:{tag}", {})
+        variants = images.setdefault(image["RepoTags"][-1], {})
         variants[json.loads(config)["architecture"]] = {"config": blob(OCI + "config.v1+json", config), "layers": layers}
 
     indexes, classic = [], []
@@ -65,7 +65,7 @@ def bundle(tag: str, paths: list[str]) -> dict[str, bytes]:
 
 def main() -> None:
     with tarfile.open(fileobj=sys.stdout.buffer, mode="w|") as out:
-        for name, data in sorted(bundle(sys.argv[1], sys.argv[2:]).items()):
+        for name, data in sorted(bundle(sys.argv[1:]).items()):
             info = entry(name, 0o644)
             info.size = len(data)
             out.addfile(info, io.BytesIO(data))

@@ -2,11 +2,11 @@
 """Writes a container image as a docker-archive tar, from a folder, without a Docker engine.
 
     mkimage.py --name REPO:TAG... --root FOLDER --out FILE.tar [--user U] [--entrypoint JSON]
-               [--cmd JSON] [--env K=V]... [--port N]... [--volume DIR]... [--workdir DIR] [--arch ARCH]
+               [--cmd JSON] [--env K=V]... [--port N]... [--volume DIR]... [--owned DIR]... [--workdir DIR] [--arch ARCH]
 
 One layer holds the folder; the archive is what `docker load` and `ctr images import` take. Times are
 zero and entries sorted, so that one input always gives the same bytes. Owners: root, except the
-folders given as --volume, which belong to the numeric --user, and modes are the folder's own.
+folders given as --volume or --owned, which belong to the numeric --user, and modes are the folder's own.
 """
 import argparse
 import hashlib
@@ -16,10 +16,10 @@ import os
 import tarfile
 
 
-def entry(name, mode, owner=0):
+def entry(name, mode, owner=(0, 0)):
     info = tarfile.TarInfo(name)
     info.mode, info.mtime = mode, 0
-    info.uid = info.gid = owner
+    info.uid, info.gid = owner
     return info
 
 
@@ -31,7 +31,7 @@ def layer_of(root, volumes, owner):
             base = os.path.relpath(folder, root)
             names = [n for n in folders if os.path.islink(os.path.join(folder, n))] + files
             if base != ".":
-                info = entry(base, os.stat(folder).st_mode & 0o7777, owner if "/" + base in volumes else 0)
+                info = entry(base, os.stat(folder).st_mode & 0o7777, owner if "/" + base in volumes else (0, 0))
                 info.type = tarfile.DIRTYPE
                 tar.addfile(info)
             for name in sorted(names):
@@ -77,12 +77,12 @@ def main():
     parser.add_argument("--entrypoint", default="[]")
     parser.add_argument("--cmd", default="")
     parser.add_argument("--workdir", default="")
-    for several in ("env", "port", "volume"):
+    for several in ("env", "port", "volume", "owned"):
         parser.add_argument("--" + several, action="append", default=[])
     args = parser.parse_args()
 
-    owner = int(args.user.split(":")[0]) if args.user else 0
-    layer = layer_of(args.root, args.volume, owner)
+    user, _, group = args.user.partition(":")
+    layer = layer_of(args.root, args.volume + args.owned, (int(user or 0), int(group or 0)))
     layer_id = hashlib.sha256(layer).hexdigest()
     config = json.dumps(config_of(args, layer_id), sort_keys=True).encode()
     config_id = hashlib.sha256(config).hexdigest()

@@ -71,7 +71,9 @@ def findings(files, as_installed):
             yield f"{name} is not among the files of {package}"
 
 
-@pytest.mark.parametrize("name", ["fairlead", "fairlead-operator"])
+@pytest.mark.parametrize(
+    "name", ["fairlead", "fairlead-operator", *(pytest.param(name, marks=pytest.mark.long) for name in ("etcd", "fairlead-bitnami"))]
+)
 def test_image_lists_its_packages(name):
     for image in read_images(ROOT / os.environ.get("IMAGE_DIR", "build/images") / f"{name}.tar"):
         errors = list(findings(image.files, bool(os.environ.get("AS_INSTALLED"))))

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Writes the file system of an image, for ./dev image, ./dev package and the Dockerfile.
 
-It has the programs, their shared libraries, CA certificates and the user nonroot, but no shell or package manager.
+It has the programs, their shared libraries, CA certificates and the user nonroot, but no package manager. Only the image for
+Bitnami's chart has a shell.
 """
 
 import argparse
@@ -17,6 +18,9 @@ from pathlib import Path
 from packages import HOST, Package, copy_licenses, owners
 
 USER = 65532
+BITNAMI_USER = 1001
+# What the scripts in packaging/bitnami and the chart use, and what helps to look around.
+SHELL_TOOLS = "bash cat chmod chown cp date df du env head id ln ls mkdir mktemp mv realpath rm sleep sync tail timeout touch"
 CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 SETTINGS = {
     "/etc/passwd": f"root:x:0:0:root:/:/sbin/nologin\nnonroot:x:{USER}:{USER}:nonroot:/:/sbin/nologin\n",
@@ -75,6 +79,30 @@ class FileSystem:
             path.with_name(alias).symlink_to(path.name)
         self.add_libraries(program, preload="libcurl.so.4")  # base/http/curl.cc loads it at run time.
 
+    def add_tool(self, name: str) -> None:
+        tool = self.find(f"/usr/bin/{name}")
+        self.copy(tool, f"/usr/bin/{name}", 0o755)
+        self.add_libraries(tool)
+
+    def add_volume(self, name: str, user: int, group: int, mode: int) -> None:
+        self.path(name).mkdir()
+        self.path(name).chmod(mode)
+        if os.getuid() == 0:  # The Dockerfile copies the owner; mkimage.py sets it.
+            os.chown(self.path(name), user, group)
+
+    def add_bitnami_layout(self) -> None:
+        for name in SHELL_TOOLS.split():
+            self.add_tool(name)
+        self.path("/usr/bin/sh").symlink_to("bash")
+        scripts = Path(__file__).resolve().parents[1] / "bitnami"
+        for script in scripts.rglob("*.sh"):
+            path = self.path(f"/opt/bitnami/scripts/{script.relative_to(scripts)}")
+            shutil.copyfile(script, path)
+            path.chmod(0o755)
+        self.path("/opt/bitnami/etcd/bin").symlink_to("../../../usr/local/bin")
+        self.path("/opt/bitnami/etcd/conf").mkdir()
+        self.add_volume("/bitnami/etcd", BITNAMI_USER, 0, 0o775)  # OpenShift runs it as any user of group 0.
+
     def add_time_zones(self) -> None:
         zones = Path(os.environ.get("TZDIR", "/usr/share/zoneinfo"))
         for file in zones.rglob("*"):
@@ -115,7 +143,7 @@ class FileSystem:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("kind", choices=["server", "operator"])
+    parser.add_argument("kind", choices=["server", "operator", "etcd", "bitnami"])
     parser.add_argument("bin", type=Path, help="the directory of the programs")
     parser.add_argument("out", type=Path, help="the directory to replace")
     parser.add_argument("--cpu", default="", help="aarch64 or x86_64, if the programs are not for this machine")
@@ -125,18 +153,20 @@ def main() -> None:
     os.umask(0o022)
     shutil.rmtree(args.out, ignore_errors=True)
     image = FileSystem(args.out.resolve(), args.cpu, args.sysroot)
-    if args.kind == "server":
-        image.add_program(args.bin / "fairlead", "etcd")
-        image.add_program(args.bin / "fairleadctl", "etcdctl", "etcdutl")
-        chown = image.find("/usr/bin/chown")  # for spec.storage.fixPermissions
-        image.copy(chown, "/usr/bin/chown", 0o755)
-        image.add_libraries(chown)
-        image.path("/var/lib/fairlead").mkdir(0o700)
-        if os.getuid() == 0:  # The Dockerfile copies the owner; mkimage.py sets it.
-            os.chown(image.path("/var/lib/fairlead"), USER, USER)
-    else:
+    if args.kind == "operator":
         image.add_program(args.bin / "fairlead-operator")
         image.add_time_zones()  # for the timeZone of a schedule
+    else:
+        image.add_program(args.bin / "fairlead", "etcd")
+        image.add_program(args.bin / "fairleadctl", "etcdctl", "etcdutl")
+    if args.kind == "server":
+        image.add_tool("chown")  # for spec.storage.fixPermissions
+        image.add_volume("/var/lib/fairlead", USER, USER, 0o700)
+    elif args.kind == "etcd":
+        for name in ("/var/etcd", "/var/lib/etcd"):
+            image.path(name).mkdir()
+    elif args.kind == "bitnami":
+        image.add_bitnami_layout()
     image.add_system_files()
     image.list_packages()
 

@@ -1,8 +1,10 @@
-# What both images say about themselves. The Dockerfile has the same in its own words;
+# What the images say about themselves. The Dockerfile has the same in its own words;
 # ./dev image --dockerfile compares the two.
 
 server_image=localhost/fairlead:dev
 operator_image=localhost/fairlead-operator:dev
+etcd_image=localhost/etcd:dev
+bitnami_image=localhost/fairlead-bitnami:dev
 image_user=65532:65532
 path_env=PATH=/usr/local/bin
 
@@ -19,4 +21,14 @@ server_settings=(
 operator_settings=(
   --user "$image_user" --workdir / --entrypoint '["fairlead-operator"]'
   --env "$path_env"
+)
+# As in etcd's own image: root, no entry point, and no ETCD_ variables.
+etcd_settings=(
+  --workdir /var/lib/etcd --cmd '["/usr/local/bin/etcd"]'
+  --env "$path_env" --port 2379 --port 2380
+)
+bitnami_settings=(
+  --user 1001 --workdir /opt/bitnami/etcd --owned /bitnami/etcd
+  --entrypoint '["/opt/bitnami/scripts/etcd/entrypoint.sh"]' --cmd '["/opt/bitnami/scripts/etcd/run.sh"]'
+  --env "$path_env:/usr/bin" --port 2379 --port 2380
 )

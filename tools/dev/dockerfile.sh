@@ -71,12 +71,14 @@ dockerfile_images() {
   debian_base
   dockerfile_target server localhost/fairlead:dockerfile "$image_dir/fairlead.dockerfile.tar"
   dockerfile_target operator localhost/fairlead-operator:dockerfile "$image_dir/fairlead-operator.dockerfile.tar"
+  dockerfile_target etcd localhost/etcd:dockerfile "$image_dir/etcd.dockerfile.tar"
+  dockerfile_target bitnami localhost/fairlead-bitnami:dockerfile "$image_dir/fairlead-bitnami.dockerfile.tar"
 }
 
 compare_images() {
   say "Comparing the Dockerfile's images with those from ./dev image"
   local name
-  for name in fairlead fairlead-operator; do
+  for name in fairlead fairlead-operator etcd fairlead-bitnami; do
     if python3 "$root/packaging/image/compare.py" "$image_dir/$name.tar" "$image_dir/$name.dockerfile.tar" >"$log_dir/compare-$name.log"; then
       case_passed "$name: $(tail -n 1 "$log_dir/compare-$name.log")"
     else

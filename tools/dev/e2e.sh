@@ -95,6 +95,11 @@ verb_e2e() {
       . "$root/e2e/operator/run.sh"
       run_operator "${@:2}"
       ;;
+    "swap "*)
+      # shellcheck source=../../e2e/drop-in/run.sh
+      . "$root/e2e/drop-in/run.sh"
+      run_swap "${@:2}"
+      ;;
     "smoke "*)
       # shellcheck source=../../e2e/smoke/smoke.sh
       . "$root/e2e/smoke/smoke.sh"
@@ -102,6 +107,6 @@ verb_e2e() {
       run_smoke
       ;;
     *) fail "'./dev e2e $*' is unknown" \
-      "./dev e2e smoke | alerts | operator [--local] | kube up [--store ours|etcd] [--nodes N] | kube node NAME off|cut|on | kube down | kube env" ;;
+      "./dev e2e smoke | alerts | operator [--local] | swap | kube up [--store ours|etcd] [--nodes N] | kube node NAME off|cut|on | kube down | kube env" ;;
   esac
 }

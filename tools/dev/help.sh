@@ -98,6 +98,8 @@ Testing compatibility with etcd and with earlier releases:
       v2-clients [python-etcd | etcd-3.4 | etcdctl | ctdb] [--reference] [--short] [--run REGEX]
                         third-party tests and clients of the v2 API, on Fairlead or etcd    6 min, 2 min
       released [NAME]   compatibility with the data and interfaces of earlier releases      30 s
+      swap [--short] [NAME]
+                        replace etcd's members in place, in 200 random orders; needs root   25 min; short 3 min
       upgrade [--short] [NAME]
                         a rolling upgrade from each release, under load; backups and
                         standbys across an upgrade, and the way back to etcd                22 min, 3 min
@@ -114,6 +116,7 @@ Testing the operator:
                         rules broken on purpose (separate build)                            80 min after a build
   e2e smoke             run the demo's steps as a test, then remove everything              15 min, 90 s
       smoke --prebuilt  the same with Kubernetes, CoreDNS, Helm and etcdctl from conda-forge
+      swap [NAME]       replace etcd's image under kubeadm and in a StatefulSet             20 min
       alerts            etcd's alert rules and dashboard on live clusters                   5 min
       operator [--oldest] [--short | NAME ...]
                         clusters scale and lose pods, disks and nodes under load            80 min; short 2 min
@@ -155,12 +158,14 @@ Benchmarks:
       archive           a continuous backup's cost, lost writes and replay speed            3 min
       console           the web console's size, load times and effect on puts               6 min
       replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
+      sharing           a light caller beside a flood; the cost of quotas and the audit log 20 min
+      swap              the pause when Fairlead replaces etcd, and the cost of an import    15 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
       zookeeper         compare with Debian's ZooKeeper, and update zookeeper.md            12 min
 
 Releasing:
-  image                 build the server and operator images without Docker                 2 min, 10 s
+  image                 build the container images without Docker                           2 min, 10 s
       --dockerfile      build the Dockerfile with buildah and compare the images            15 min
   package               build archives, Debian packages, images, charts and an SBOM for
                         amd64 and arm64 into build/package                                  20 min, 2 min

@@ -16,14 +16,16 @@ commit_time() { git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s; }
 build_architecture() {
   if [ "$1" = "$host_arch" ]; then
     make_images
+    make_drop_in_images
   else
     say "Building for $1 (--arch $host_arch skips this)"
     configure_cross
     compile "$2" "${user_programs[@]/#/bin/}" bin/fairlead-local
-    once "$sysroot-coreutils" "chown for $1" create_sysroot "$sysroot-coreutils.new" coreutils
+    once "$sysroot-tools" "coreutils and bash for $1" create_sysroot "$sysroot-tools.new" coreutils bash
     local bin_dir=$2/bin image_dir=$2/images image_arch=$1
-    local rootfs_options=(--cpu "$cross_cpu" --sysroot "$sysroot" --sysroot "$sysroot-coreutils")
+    local rootfs_options=(--cpu "$cross_cpu" --sysroot "$sysroot" --sysroot "$sysroot-tools")
     locked "$image_dir/images" write_images
+    make_drop_in_images
   fi
   say "Packages for $1"
   build_static "$1" "$2"
@@ -65,9 +67,23 @@ make_archive() {
   cp -r "$root"/manifests/{argocd,crds,samples,operator.yaml} "$tree/manifests/"
   sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # the tags in the image archive
   sed "s/@VERSION@/$version/g; s/@ARCH@/$1/g" "$root/packaging/archive.md" >"$tree/README.md"
+  write_archive "$1" "$name" "$name.tar.gz"
+}
+
+# make_etcd_archive ARCHITECTURE: has the layout of etcd's archives, which tools such as Kubespray expect. Call it after make_archive.
+make_etcd_archive() {
+  local name from=$package_work/$1/fairlead-$version-linux-$1
+  name=etcd-v$(etcd_api_version)-linux-$1
+  mkdir "$package_work/$1/$name"
+  cp -r "$from"/{etcd,etcdctl,etcdutl,fairleadctl,LICENSE,licenses} "$package_work/$1/$name/"
+  write_archive "$1" "$name" "$name-fairlead-$version.tar.gz"
+}
+
+# write_archive ARCHITECTURE DIRECTORY FILE
+write_archive() {
   quietly "archive" "$log_dir/package-archive.log" \
     tar -C "$package_work/$1" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX --mtime="@$release_time" \
-    -I 'gzip -n4' -cf "$package_dir/$name.tar.gz" "$name" || fail "tar failed" "the reason is above"
+    -I 'gzip -n4' -cf "$package_dir/$3" "$2" || fail "tar failed" "the reason is above"
 }
 
 # make_deb ARCHITECTURE
@@ -109,13 +125,14 @@ make_packages() {
     build_architecture "$arch" "$tree"
     locked "$tree/tree" stage_files "$arch" "$tree"
     make_archive "$arch"
+    make_etcd_archive "$arch"
     make_deb "$arch"
-    images+=("$tree"/images/{fairlead,fairlead-operator}.tar)
+    images+=("$tree"/images/{fairlead,fairlead-operator,etcd,fairlead-bitnami}.tar)
   done
   say "The release in $package_dir"
-  python3 -B "$root/packaging/image/bundle.py" "$version" "${images[@]}" | gzip -n1 >"$package_dir/fairlead-$version-images.tar.gz"
+  python3 -B "$root/packaging/image/bundle.py" "${images[@]}" | gzip -n1 >"$package_dir/fairlead-$version-images.tar.gz"
   release_sbom >"$package_dir/fairlead-$version.cdx.json"
-  (cd "$package_dir" && sha256sum -- fairlead* >SHA256SUMS && du -h --apparent-size -- * | sed 's/^/   /')
+  (cd "$package_dir" && sha256sum -- etcd-v* fairlead* >SHA256SUMS && du -h --apparent-size -- * | sed 's/^/   /')
 }
 
 verb_package() {

@@ -60,9 +60,9 @@ push_release() {
 
   say "Pushing Fairlead $version for $(sed -n 's/.*_\(.*\)\.deb$/\1/p' "$package_dir/SHA256SUMS" | xargs)"
   # The images go first, so that no chart refers to a missing image.
-  for name in fairlead fairlead-operator; do
-    push_to "$images/$name:$version" skopeo copy --all --preserve-digests "${skopeo_options[@]}" \
-      "oci:$push_work:localhost/$name:$version" "docker://$images/$name:$version"
+  for name in {fairlead,fairlead-operator,fairlead-bitnami}:"$version" "etcd:$(etcd_image_tag)"; do
+    push_to "$images/$name" skopeo copy --all --preserve-digests "${skopeo_options[@]}" \
+      "oci:$push_work:localhost/$name" "docker://$images/$name"
   done
   sed -i "s|^imageRegistry: .*|imageRegistry: \"$images\"|" "$push_work"/{fairlead,fairlead-operator}/values.yaml
   "$root/e2e/charts/package.sh" "$push_work" "$(stat -c %Y "$push_work/fairlead/Chart.yaml")" "$push_work"

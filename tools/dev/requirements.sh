@@ -27,7 +27,7 @@ declare -gA requirement_groups=(
   [browser]="@build chromium chromium-driver python3-selenium"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
   [kubernetes]="@e2e containerd runc containernetworking-plugins iptables nftables prometheus"
-  [interop]="@e2e dnsmasq-base etcd-client faketime fish zsh zstd python3-grpcio python3-hpack python3-protobuf"
+  [interop]="@e2e dnsmasq-base etcd-client faketime fish strace zsh zstd python3-grpcio python3-hpack python3-protobuf"
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
   # The documented commands run ./dev build and ./dev image in a network namespace, where nothing can be installed.
@@ -54,6 +54,7 @@ requirements_of() {
       case "$* " in 'e2e operator ' | *' release '* | *' --oldest ') echo +history ;; esac
       case "$* " in 'e2e operator ' | *' helm '* | *' --oldest '*) echo +conda ;; esac
       ;;
+    'e2e swap '*) echo +root +conda @kubernetes ;;
     'e2e smoke --prebuilt ') echo +root +conda @kubernetes ;;
     'e2e smoke '* | 'e2e kube up '*) echo +root @kubernetes ;;
     'fmt '*) echo +history clang-format-22 python3-venv ;;
@@ -75,7 +76,7 @@ requirements_of() {
 test_requirements() {
   case ${1:-} in
     '' | --seconds* | unit | sim | backup | cluster | local | long-running | dev) echo @build ;;
-    all | external) echo +root +history @interop @docs @browser @examples @v2_clients prometheus ;;
+    all | external) echo +root +history @interop @docs @browser @examples @v2_clients prometheus iptables ;;
     --sanitize*) echo @sanitizers ;;
     charts) if [ "$*" = 'charts --live' ]; then echo +root @kubernetes; else echo @e2e prometheus; fi ;;
     clients) client_requirements "${@:2}" ;;
@@ -103,6 +104,7 @@ test_requirements() {
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;
     replication | io-threads) echo +history @interop ;;
+    swap) echo +root +history @e2e iptables strace ;;
     upgrade) echo +history @e2e ;;
     v2-clients) echo @v2_clients ;;
   esac

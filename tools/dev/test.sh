@@ -180,7 +180,7 @@ test_upgrade() {
 }
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
-cluster_jobs() { pytest_job cluster e2e/cluster/{cluster,compression,http_access,io_threads}_test.py "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster/{audit,cluster,compression,http_access,io_threads,limits}_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
 heavy_jobs() {
@@ -193,6 +193,10 @@ long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "
 memory_jobs() { pytest_job memory e2e/memory "$@"; }
 released_jobs() { pytest_job released --isolated e2e/released "$@"; }
 replication_jobs() { pytest_job replication e2e/replication "$@"; }
+swap_jobs() {
+  go_own swap/client "$root/build/swap-client"
+  pytest_job swap -n 3 e2e/swap "$@"
+}
 upgrade_jobs() { pytest_job upgrade e2e/upgrade "$@"; }
 
 # Members have I/O threads by default from three CPUs on, and the other suites use the default. These jobs set the count.
@@ -249,6 +253,7 @@ test_external() {
   console_jobs pages_test
   memory_jobs --short
   heavy_jobs --short
+  swap_jobs --short
   pytest_job migration e2e/replication/{etcd,apiserver,primaries}_test.py
   histories_jobs
   commands_jobs --short
@@ -293,7 +298,7 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication)
+    backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication | swap)
       [ "$1" != histories ] || [ -n "${FAIRLEAD_SEED:-}" ] || export FAIRLEAD_SEEDS=${FAIRLEAD_SEEDS:-100}
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench

@@ -1,0 +1,129 @@
+"""Settings that come from other images, probes during an import, and `fairleadctl check migration`."""
+
+import json
+import secrets
+
+import pytest
+from harness import Cluster, Member, free_port, programs, request, run, wait_for
+from swapping import IMPORTED, VERSIONS, etcd_cluster, files_of, replace
+
+
+def findings(target, *args, code=0):
+    report = json.loads(target.ctl("check", "migration", "-w", "json", *args, code=code).stdout)
+    return [f"{finding['level']} {finding['check']}: {finding['text']}" for finding in report["findings"]]
+
+
+@pytest.mark.parametrize("place", ["/var/lib/etcd", "/var/lib/etcd/default.etcd"])
+def test_starting_empty_beside_data_of_etcd_is_an_error_in_the_log(private_mounts, work, place):
+    (etcd,) = etcd_cluster(work, 1)
+    etcd.stop()
+    run("mount", "-t", "tmpfs", "tmpfs", "/var/lib")
+    run("mkdir", "-p", place)
+    run("cp", "-a", etcd.data / "member", place)
+    member = Member(work, flags=[f"--data-dir={work}/new/data"]).start()
+    assert [(record["level"], record["etcd-data-dir"]) for record in member.records() if "EMPTY" in record["msg"]] == [("error", place)]
+    assert not member.restart().lines("EMPTY")
+
+    # The image fairlead does not run as root.
+    work.chmod(0o777)
+    run("chmod", "700", "/var/lib/etcd")
+    run("cp", programs.FAIRLEAD, work)
+    other = Member(work, "other", program=work / "fairlead", prefix=["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"])
+    assert other.start().lines("EMPTY.*cannot read.*/var/lib/etcd")
+
+
+def test_a_root_password_that_is_not_applied_is_an_error_in_the_log(work):
+    password = secrets.token_hex()
+    member = Member(work).start(env={"ETCD_ROOT_PASSWORD": password})
+    assert member.lines('"error".*ROOT PASSWORD IS NOT APPLIED') and password not in member.log()
+
+
+def test_the_root_password_is_applied_before_clients_are_served(work):
+    password = f"with space:{secrets.token_hex(8)}"
+    (work / "password").write_text(password + "\r\n")
+    cluster = Cluster(work, flags=[f"--fairlead-root-password-file={work / 'password'}"])
+    for member in cluster:
+        member.spawn()
+    for member in cluster:
+        response = wait_for("the client port", lambda member=member: member.request("POST", "/v3/kv/range", {"key": "YQ=="}))
+        assert "user name is empty" in response.text
+    cluster.ctl("--user=root", f"--password={password}", "put", "key", "value")
+
+    (work / "password").write_text("another")
+    cluster[0].restart().ctl("--user=root", f"--password={password}", "get", "key")
+    for content in ("", "x" * 73):
+        (work / "password").write_text(content)
+        cluster[0].stop()
+        assert cluster[0].spawn().wait() == 1 and "1 to 72 bytes" in cluster[0].log()
+
+
+def test_leftover_v2_users_get_no_access_by_default(work):
+    (member,) = etcd_cluster(work, 1, "3.5", ["--enable-v2"])
+    member.request("PUT", "/v2/keys/old", form={"value": "secret"}).check()
+    member.request("PUT", "/v2/auth/users/root", {"user": "root", "password": secrets.token_hex()}).check()
+    member.request("PUT", "/v2/auth/enable").check()
+    member.ctl("user", "add", f"root:{secrets.token_hex()}")
+    member.ctl("auth", "enable")
+    member.stop()
+    member.flags.remove("--enable-v2")
+    before = files_of(member.data / "member")
+    replace([member])
+    assert member.wait() == 1 and "Set --enable-v2=false" in member.log()
+    assert files_of(member.data / "member") == before
+    member.flags.append("--enable-v2=false")
+    assert member.start().request("GET", "/v2/keys/old").status == 404
+
+
+def test_probes_are_answered_during_an_import_and_a_signal_ends_it(work):
+    (member,) = etcd_cluster(work, 1)
+    member.put("key", "value")
+    member.stop()
+    before, metrics = files_of(member.data), f"http://127.0.0.1:{free_port()}"
+    member.flags.append(f"--listen-metrics-urls={metrics}")
+    member.prefix = ["strace", "-D", "-f", "-o", "/dev/null", "--trace=fdatasync", "--inject=fdatasync:delay_enter=2s"]
+    replace([member])
+    member.wait_for_log("importing etcd's data")
+    for url in (metrics, member.url):
+        assert request("GET", url + "/livez").status == 200
+        assert request("GET", url + "/readyz").text == "importing etcd's data\n"
+    assert member.stop() == 0 and not member.lines(IMPORTED)
+    assert files_of(member.data) == before
+    member.spawn().wait_for_log("database-bytes")
+    member.kill()
+    member.prefix = []
+    assert member.start().get("key") == "value"
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_check_migration_reads_the_flags_of_each_member(work, version):
+    cluster = etcd_cluster(work, 3, version, ["--snapshot-count=5000"])
+    cluster.ctl("lease", "grant", "5")
+    report = "\n".join(findings(cluster))
+    assert "3 members have equal keys" in report and "--snapshot-count" in report and f"etcd {version}" in report
+    assert "warn leases: the shortest lease that was seen has a TTL of 5 s" in report
+
+    cluster[1].stop()
+    assert "m1" in cluster.ctl("check", "migration", code=None).stdout.partition("\nok")[0]
+
+
+def test_check_migration_reports_refused_settings(work):
+    cluster = etcd_cluster(work, 2)
+    (work / "etcd.env").write_text('ETCD_LOG_OUTPUTS="systemd/journal"\nETCD_ROOT_PASSWORD=hidden\nETCD_ENABLE_V2=true\n')
+    report = findings(cluster, "--env-file", work / "etcd.env", "--", "etcd", "--no-such-flag", "--force-new-cluster", code=1)
+    text = "\n".join(line for line in report if not line.startswith("ok"))
+    for expected in ("no-such-flag", "systemd/journal", "force-new-cluster", "ETCD_ROOT_PASSWORD", "no data directory", "is even"):
+        assert expected in text
+    assert "hidden" not in text and "v2 API without v3 authentication" in text
+    assert "must follow --" in cluster.ctl("check", "migration", "etcd", code=None).stderr
+
+
+def test_check_migration_finds_members_with_different_data(work):
+    cluster = etcd_cluster(work, 3)
+    cluster[0].put("key", "aaaaaaaa-value")
+    cluster[2].get("key")
+    cluster.stop()
+    database = cluster[2].data / "member/snap/db"
+    database.write_bytes(database.read_bytes().replace(b"aaaaaaaa-value", b"bbbbbbbb-value"))
+    assert any(line.startswith("fail hashes") and "m2" in line for line in findings(cluster.start(), code=1))
+    replace(cluster)
+    wait_for("the alarm", lambda: "CORRUPT" in cluster[0].ctl("alarm", "list").stdout, 60)
