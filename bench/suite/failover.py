@@ -2,40 +2,18 @@
 
 import contextlib
 import shutil
-import signal
 import time
 from collections.abc import Callable, Sequence
 
 import bounds
 from cluster import Cluster, Member, harness, wait_for
 from figures import Row
+from lost_machine import lose_machine
 from namespaces import namespace
 from runner import Contender, Runner, alternating, say
 
 RATE = 1000
 KILLED, LOST = "failover", "failover-lost"
-
-
-def lose_machine(member: Member) -> None:
-    """Stops the member as a power failure would: its packets are dropped, and no peer sees a connection close.
-
-    The caller must be in a private network namespace, because the rules stay until the namespace is deleted.
-    """
-    member.send_signal(signal.SIGSTOP)  # It must open no more connections after they are listed.
-    sockets = [line.split() for line in harness.run("ss", "-Htnp").stdout.splitlines() if f"pid={member.pid}," in line]
-    pairs = [[address.rpartition(":")[2] for address in fields[3:5]] for fields in sockets]
-    connections = ", ".join(f"{local} . {remote}, {remote} . {local}" for local, remote in pairs)
-    rules = f"""table inet lost_machine {{
-        chain input {{
-            type filter hook input priority 0
-            tcp dport {{ {member.port}, {member.peer_port} }} drop
-            tcp sport {{ {member.port}, {member.peer_port} }} drop
-            tcp sport . tcp dport {{ {connections} }} drop
-        }}
-    }}
-    """
-    harness.run("nft", "-f", "-", input=rules)
-    member.kill()
 
 
 def measure(runner: Runner, cluster: Cluster, fail: Callable[[Member], object]) -> Row:

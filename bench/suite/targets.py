@@ -74,6 +74,7 @@ MAIN_TARGETS = [
     Target("keys in memory: anonymous memory after restart", "memory", "anonymous_after_restart_bytes", 1 / 3),
     Target("TLS 1.2 and 1.3: sessions that were not resumed", "resume-tls", "not_resumed", 0, ""),
     Target("gap in writes after `kill -9` of the leader", "failover", "gap_ms", 1 / 10),
+    Target("gap in writes after the loss of the leader's machine", "failover-lost", "gap_ms", 1 / 4),
     *(
         Target(f"p99.9 during {text}", scenario, "p999_ms", most, reference)
         for scenario, text in HOUSEKEEPING.items()

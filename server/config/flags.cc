@@ -395,6 +395,9 @@ const Flag kFlags[] = {
     {"Fairlead", "fairlead-commit-interval", Kind::kDurationMs, field<&Options::fairlead_commit_interval_ms>,
      "Time for which concurrent writes are collected into one Raft log write, to save CPU and syncs (at most 50ms; 0 to disable).",
      "server/node/group_commit_test.cc: IndependentWritersShareOneSyncPerInterval"},
+    {"Fairlead", "fairlead-detect-lost-leader", Kind::kBool, field<&Options::fairlead_detect_lost_leader>,
+     "Hold an early election if the leader's machine acknowledges no data for two heartbeat intervals.",
+     "e2e/interop/membership/lost_machine_test.py: test_the_flag_turns_it_off"},
 
     {"Other", "config-file", Kind::kString, field<&Options::config_file>,
      "Path to the server configuration file. Note that if a configuration file is provided, other command line flags and environment variables will be ignored.", "e2e/interop/settings/flags_test.sh: config-file"},

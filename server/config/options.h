@@ -140,6 +140,7 @@ struct Options {
   int64_t fairlead_snapshot_rate_bytes = 256 << 20;
   int64_t fairlead_log_segment_bytes = 16 << 20;
   int64_t fairlead_commit_interval_ms = 2;
+  bool fairlead_detect_lost_leader = true;
   bool fairlead_gateway_legacy_errors = false;
   bool fairlead_drop_v2_keys = false;
   bool fairlead_accept_old_data = false;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
+#include "server/io/acks.h"
 #include "server/net/out_queue.h"
 #include "server/net/server_core.h"
 
@@ -67,10 +68,17 @@ class StreamPump final : public io::StreamHandler, public std::enable_shared_fro
 };
 
 // Passes all calls to local_ until that has moved into pump_.
-class RelayedStream final : public io::Stream, public io::SharedWriter, private io::StreamHandler {
+class RelayedStream final : public io::Stream,
+                            public io::SharedWriter,
+                            public io::AckSource,
+                            private io::StreamHandler {
  public:
   RelayedStream(io::Loop& loop, io::Thread& thread, std::unique_ptr<io::Stream> stream)
-      : loop_(loop), thread_(thread), local_(std::move(stream)), peer_address_(local_->peer_address()) {}
+      : loop_(loop),
+        thread_(thread),
+        local_(std::move(stream)),
+        inner_(*local_),
+        peer_address_(local_->peer_address()) {}
   ~RelayedStream() override {
     if (!pump_) return;
     pump_->owner = nullptr;
@@ -96,6 +104,7 @@ class RelayedStream final : public io::Stream, public io::SharedWriter, private 
   }
   std::string peer_address() const override { return peer_address_; }
   std::string local_address() const override { return local_ ? local_->local_address() : local_address_; }
+  std::optional<io::AckState> ack_state() const override { return io::ack_state(inner_); }
 
   io::IoResult read(std::span<char> into) override {
     if (local_) return local_->read(into);
@@ -204,6 +213,7 @@ class RelayedStream final : public io::Stream, public io::SharedWriter, private 
   io::Loop& loop_;
   io::Thread& thread_;
   std::unique_ptr<io::Stream> local_;
+  const io::Stream& inner_;  // The pump keeps it for as long as this object exists.
   std::shared_ptr<StreamPump> pump_;
   std::string peer_address_, local_address_;
   io::StreamHandler* handler_ = nullptr;

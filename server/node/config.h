@@ -62,6 +62,7 @@ struct Config {
   io::Nanos heartbeat_interval = 100 * io::kMillisecond;
   io::Nanos election_timeout = 1000 * io::kMillisecond;
   io::Nanos commit_interval = 0;  // see group_commit.h
+  bool detect_lost_leader = true;  // see peer/host_monitor.h
 
   size_t txn_ops_max = 128;
   size_t request_bytes_max = 1536 * 1024;

@@ -44,7 +44,7 @@ class FailoverTest : public testing::TestWithParam<size_t> {
   }
 
   // Injects the fault repeatedly, each time at a later stage of the requests in flight.
-  void expect_fast_failovers(const std::function<void()>& fault) {
+  void expect_fast_failovers(const std::function<void()>& fault, io::Nanos median_max = 50 * io::kMillisecond) {
     std::vector<io::Nanos> gaps;
     for (int round = 0; round < 15; ++round) {
       Node& node = cluster.node(followers.back());
@@ -74,7 +74,7 @@ class FailoverTest : public testing::TestWithParam<size_t> {
       ASSERT_EQ(node.keyspace().revision(), revision + 1);
     }
     std::sort(gaps.begin(), gaps.end());
-    EXPECT_LT(gaps[gaps.size() / 2], 50 * io::kMillisecond);
+    EXPECT_LT(gaps[gaps.size() / 2], median_max);
   }
 
   size_t pending = 0;
@@ -85,6 +85,28 @@ class FailoverTest : public testing::TestWithParam<size_t> {
 
 TEST_P(FailoverTest, LeadersAreKilledRepeatedly) {
   expect_fast_failovers([this] { cluster.kill(leader); });
+}
+
+TEST_P(FailoverTest, TheLeadersMachineIsLost) {
+  expect_fast_failovers([this] { cluster.world().end_process(cluster.host(leader), io::sim::End::kPowerCut); },
+                        250 * io::kMillisecond);
+}
+
+TEST_P(FailoverTest, TheLeaderIsCutOff) {
+  expect_fast_failovers([this] { cluster.isolate(leader, true); }, 250 * io::kMillisecond);
+}
+
+TEST_P(FailoverTest, AHeartbeatWithdrawsTheSuspicionOfAMinority) {
+  Node& node = cluster.node(followers[0]);
+  const Term term = node.raft().term();
+  for (size_t i = 0; i < cluster.size() / 2; ++i) cluster.isolate(followers[i], true);
+  cluster.run_for(400 * io::kMillisecond);
+  EXPECT_EQ(node.raft().failover().stats().started, 1U);
+  cluster.world().heal_all_links();
+  cluster.run_for(400 * io::kMillisecond);
+  EXPECT_FALSE(node.raft().failover().active());
+  EXPECT_EQ(node.raft().leader(), cluster.node(leader).member_id());
+  EXPECT_EQ(node.raft().term(), term);
 }
 
 TEST_P(FailoverTest, TheLeaderRestartsAtOnce) {

@@ -32,6 +32,8 @@ void Leadership::on_soft_state(const raft::SoftState& state) {
                                                {"leader-name", name_or_id(replica_, soft_.leader)},
                                                {"term", state.term.value}});
   }
+  if (state.leader && replica_.config.detect_lost_leader)
+    replica_.transport->monitor(state.leader, replica_.config.heartbeat_interval);
   soft_ = state;
   schedule_failover_step();
 }

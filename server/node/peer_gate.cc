@@ -48,6 +48,10 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   callbacks.on_failed = [this](MemberId id) {
     if (!replica_.stopping) replica_.raft->connection_failed(id);
   };
+  callbacks.on_suspected = [this](MemberId id, bool suspected) {
+    replica_.raft->connected(id, !suspected);
+    if (suspected && !replica_.stopping) replica_.raft->connection_failed(id);
+  };
   callbacks.on_refused = [this](MemberId by, const peer::Verdict& handshake) { on_refused(by, handshake); };
   callbacks.on_snapshot_channel = std::move(on_snapshot_channel);
   replica_.transport = std::make_unique<peer::Transport>(replica_.world, replica_.id(), std::move(callbacks));

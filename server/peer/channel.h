@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "server/io/acks.h"
 #include "server/io/io.h"
 #include "server/io/thread.h"
 #include "server/peer/hello.h"
@@ -82,6 +83,7 @@ class Channel final : public io::StreamHandler {
   uint64_t sent_bytes() const { return sent_bytes_; }
   uint64_t received_bytes() const { return received_bytes_; }
   io::Nanos heard_at() const { return heard_at_; }  // when bytes came last
+  std::optional<io::AckState> ack_state() const { return io::ack_state(*stream_); }
   std::string peer_address() const { return stream_ ? stream_->peer_address() : ""; }
 
  private:

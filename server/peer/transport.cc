@@ -18,6 +18,7 @@ struct Transport::Peer final : ChannelHandler {
   MemberId id;
   bool remote = false;
   bool timed_out = false;  // the channel is being closed because the peer is silent
+  bool suspected = false;  // Its host seems to be lost, although the channel is open.
   std::vector<std::string> addresses;
   size_t next_address = 0;
   size_t next_snapshot_address = 0;  // retries take turns
@@ -39,6 +40,7 @@ struct Transport::Peer final : ChannelHandler {
   }
   void on_established(Channel&) override {
     redial.reset();
+    suspected = false;
     stats.connected_at = transport.world_.loop->now();
     stats.last_error.clear();
     told_error.clear();
@@ -48,6 +50,7 @@ struct Transport::Peer final : ChannelHandler {
     transport.callbacks_.on_connected(id, true);
   }
   void on_frame(Channel& c, uint8_t type, std::string_view head, const Bytes& body) override {
+    transport.on_heard(*this);
     if (type == kFramePong) {
       if (head.size() == 8) {
         io::Nanos sent = load_fixed<int64_t>(head.data());
@@ -144,6 +147,7 @@ Transport::Transport(io::World& world, MemberId self, TransportCallbacks callbac
 Transport::~Transport() {
   *alive_ = false;
   world_.loop->cancel_timer(ping_timer_);
+  world_.loop->cancel_timer(host_check_timer_);
   for (auto& [id, peer] : peers_) world_.loop->cancel_timer(peer->redial_timer);
 }
 
@@ -321,6 +325,49 @@ void Transport::ping() {
       if (paused) peer->awake_since = world_.loop->now();
     ping();
   });
+}
+
+void Transport::monitor(MemberId id, io::Nanos heartbeat_interval) {
+  if (std::exchange(monitored_, id) == id) return;
+  host_monitor_.emplace(heartbeat_interval);
+  schedule_host_check(world_.loop->now() + host_monitor_->first_check_after());
+}
+
+// The check is postponed only when it is near, so that it costs neither a wakeup nor a timer for each message.
+void Transport::on_heard(Peer& peer) {
+  if (std::exchange(peer.suspected, false)) callbacks_.on_suspected(peer.id, false);
+  if (peer.id != monitored_ || !host_monitor_) return;
+  const io::Nanos now = world_.loop->now(), delay = host_monitor_->first_check_after();
+  if (host_check_at_ < now + delay / 2) schedule_host_check(now + delay);
+}
+
+void Transport::schedule_host_check(io::Nanos at) {
+  world_.loop->cancel_timer(host_check_timer_);
+  host_check_at_ = at;
+  host_check_timer_ = world_.loop->add_timer(at, [this] { check_host(); });
+}
+
+// If this schedules no further check, the peer's next frame does.
+void Transport::check_host() {
+  host_check_at_ = 0;
+  if (!host_monitor_ || !connected(monitored_)) return;
+  Peer& peer = *peers_.at(monitored_);
+  const io::Nanos now = world_.loop->now(), due = peer.channel->heard_at() + host_monitor_->first_check_after();
+  if (now < due) return schedule_host_check(due);
+  const std::optional<io::AckState> state = peer.channel->ack_state();
+  if (!state || peer.suspected) return;
+  if (!host_monitor_->check(now, *state)) {
+    peer.channel->send(kFramePing, {});
+    peer.channel->flush();
+    return schedule_host_check(now + host_monitor_->check_interval());
+  }
+  peer.suspected = true;
+  ++peer.stats.suspicions;
+  world_.log->warn("the leader's machine does not acknowledge any data",
+                   {{"remote-peer-id", hex(peer.id.value)},
+                    {"remote-peer-name", name_of(peer.id)},
+                    {"silent-ms", state->silence / io::kMillisecond}});
+  callbacks_.on_suspected(peer.id, true);
 }
 
 // A channel may not die inside its own callback.

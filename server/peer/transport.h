@@ -23,6 +23,7 @@
 #include "server/io/io.h"
 #include "server/peer/channel.h"
 #include "server/peer/codec.h"
+#include "server/peer/host_monitor.h"
 #include "server/raft/types.h"
 
 namespace fairlead::peer {
@@ -43,6 +44,7 @@ struct PeerStats {
   uint64_t receive_failures = 0;                            // connections ended by a damaged or impossible frame
   uint64_t disconnects = 0;                                 // established connections that were lost
   Histogram<16> round_trip_seconds{.first_bound = 0.0001};  // of pings, one a second
+  uint64_t suspicions = 0;                                  // times that its host seemed to be lost
   io::Nanos connected_at = 0;
   std::string last_error;  // why there is no connection, where that is known
 };
@@ -56,6 +58,8 @@ struct TransportCallbacks {
   std::function<void(MemberId, bool connected)> on_connected;
   // A connection was closed, reset or refused, as opposed to timed out or replaced. It follows on_connected. Optional.
   std::function<void(MemberId)> on_failed;
+  // The host of the monitored peer seems to be lost, or has sent data again. The connection stays open meanwhile.
+  std::function<void(MemberId, bool suspected)> on_suspected;
   std::function<void(MemberId by, const Verdict&)> on_refused;
   // An accepted snapshot connection whose handshake is done; the handler is to be set by the new owner.
   std::function<void(std::unique_ptr<Channel>)> on_snapshot_channel;
@@ -72,6 +76,8 @@ class Transport {
   // is checked against what is known of it now.
   void set_peer(MemberId id, std::vector<std::string> addresses);
   void remove_peer(MemberId id);
+  // Monitors the host of a peer that sends a message in every heartbeat interval, instead of the previous one.
+  void monitor(MemberId id, io::Nanos heartbeat_interval);
   // A stream that was accepted on the peer port and begins with kMagic.
   void accept(std::unique_ptr<io::Stream> stream, std::string first);
 
@@ -102,6 +108,9 @@ class Transport {
   void redial_later(Peer& peer);
   void adopt(std::unique_ptr<Channel> channel, MemberId from, bool remote);
   void ping();
+  void on_heard(Peer& peer);
+  void schedule_host_check(io::Nanos at);
+  void check_host();
   void bury(std::unique_ptr<Channel> channel);
   void bury_pending(Pending* pending);
 
@@ -113,6 +122,10 @@ class Transport {
   std::map<Pending*, std::unique_ptr<Pending>> pending_;  // looked up by address only, never walked for a decision
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   io::TimerId ping_timer_ = 0;
+  MemberId monitored_;
+  std::optional<HostMonitor> host_monitor_;
+  io::TimerId host_check_timer_ = 0;
+  io::Nanos host_check_at_ = 0;  // 0 if no check is scheduled
 };
 
 }  // namespace fairlead::peer

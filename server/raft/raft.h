@@ -208,8 +208,8 @@ class Raft {
   void stalled();
   // The transport has, or has lost, a connection to a member.
   void connected(MemberId member, bool is_connected);
-  // A connection to the member was closed, reset or refused; a timeout does not count. Starts a failover if the member
-  // is the leader.
+  // A connection to the member was closed, reset or refused, or its host acknowledges nothing. Mere silence does not
+  // count. Starts a failover if the member is the leader.
   void connection_failed(MemberId member);
   // Call this kFailoverStepsPerTick times per tick while failover().active().
   void failover_step();

@@ -24,8 +24,9 @@ class FailoverScenario {
 
   void run(uint64_t seed) {
     using S = FailoverScenario;
-    constexpr void (S::* kFaults[])() = {&S::kill_leader,   &S::cut_power,    &S::break_link,
-                                         &S::flap_follower, &S::flap_leaders, &S::renew_on_deposed_leader};
+    constexpr void (S::* kFaults[])() = {&S::kill_leader,   &S::lose_leader,          &S::break_link,
+                                         &S::flap_follower, &S::flap_leaders,         &S::renew_on_deposed_leader,
+                                         &S::pause_leader,  &S::pause_distant_leader, &S::fill_leaders_windows};
     form();
     if (ok()) (this->*kFaults[seed % std::size(kFaults)])();
     cluster_.world().heal_all_links();
@@ -67,18 +68,50 @@ class FailoverScenario {
       fail("a killed leader was not replaced before the election timeout");
   }
 
-  void cut_power() {
+  void lose_leader() {
+    if (prng_.chance(0.5)) send_requests(follower(prng_.below(2)));
     const Term before = term();
     cluster_.end(leader_, io::sim::End::kPowerCut);
-    if (wait(before_timeout(), [&] { return term() > before; })) fail("a silent failure caused an early election");
-    expect("a silent leader was not replaced", [this] { return cluster_.leader() >= 0; });
+    if (!wait(before_timeout(), [&] { return pending_ == 0 && cluster_.leader() >= 0 && term() > before; }))
+      fail("a leader on a lost machine was not replaced before the election timeout");
+  }
+
+  void pause_leader() {
+    cluster_.world().pause(cluster_.host(leader_), before_timeout());
+    expect_same_leader("a paused leader was replaced before the election timeout");
+  }
+
+  // The distance grows in steps, because a sudden long delay looks like an outage.
+  void pause_distant_leader() {
+    for (int step = 0; step < 15; ++step) {
+      cluster_.world().net_faults.distance += 10 * kMillisecond;
+      cluster_.world().run_for(200 * kMillisecond);
+    }
+    pause_leader();
+    cluster_.world().net_faults.distance = 0;
+  }
+
+  void fill_leaders_windows() {
+    cluster_.world().net_faults.window_bytes = 4096;
+    cluster_.world().pause(cluster_.host(leader_), before_timeout());
+    for (size_t i = 0; i < 2; ++i) send_requests(follower(i), 2 * cluster_.world().net_faults.window_bytes);
+    expect_same_leader("a paused leader with full receive windows was replaced before the election timeout");
+  }
+
+  void expect_same_leader(const char* otherwise) {
+    if (wait(before_timeout(), [this, before = term()] { return term() > before; })) fail(otherwise);
   }
 
   void break_link() {
     const Term before = term();
     const size_t member = follower(prng_.below(2));
     if (prng_.chance(0.5)) send_requests(member);
-    cluster_.world().reject_connections(cluster_.host(member), cluster_.host(leader_));
+    if (prng_.chance(0.5)) {
+      cluster_.world().reject_connections(cluster_.host(member), cluster_.host(leader_));
+    } else {
+      cluster_.world().set_link(cluster_.host(member), cluster_.host(leader_), false);
+      cluster_.world().set_link(cluster_.host(leader_), cluster_.host(member), false);
+    }
     if (wait(2 * election_, [&] { return term() > before; })) fail("one broken link deposed a live leader");
   }
 
@@ -142,11 +175,13 @@ class FailoverScenario {
   }
 
   // Returns while the requests are at a random stage.
-  void send_requests(size_t member) {
+  void send_requests(size_t member, size_t value_bytes = 0) {
     ++writes_;
-    cluster_.in_turn(member, [this, written = track("a write")](node::Node& node) {
+    cluster_.in_turn(member, [this, value_bytes, written = track("a write")](node::Node& node) {
+      const std::string value(value_bytes, 'v');
       mvcc::PutRequest put;
       put.key = "key";
+      put.value = value;
       node.propose(put, [written](const Status& status, const mvcc::ApplyResult*) { written(status); });
       node.barrier().wait(track("a read"));
       node.lessor().keep_alive(kLongLease,

@@ -1,6 +1,7 @@
 // Injects one kind of connection failure per seed into a small, healthy cluster, and checks the rules of failover:
 //
-//   - A killed leader is replaced before the election timeout. After a power cut, the timeout applies.
+//   - A leader that is killed or loses power is replaced before the election timeout.
+//   - A paused leader is not, even if it is far away or its receive windows are full.
 //   - One broken link or one flapping follower never changes the term.
 //   - Resets at a majority replace a live leader only at a limited rate.
 //   - Writes, reads and lease renewals on followers succeed throughout, and each write is applied once.

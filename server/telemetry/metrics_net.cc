@@ -60,6 +60,9 @@ void add_peers(Page& page, const std::string& self, const std::map<MemberId, pee
   for (const auto& [id, p] : peers)
     page.histogram("etcd_network_peer_round_trip_time_seconds", "Round-Trip-Time histogram between peers.",
                    p.round_trip_seconds, {{"To", hex(id.value)}});
+  for (const auto& [id, p] : peers)
+    page.counter("fairlead_peer_suspicions_total", "Times that the machine of a leader acknowledged no data.",
+                 number(p.suspicions), {{"To", hex(id.value)}});
 }
 
 void add_snapshots(Page& page, const std::string& way, const char* label,

@@ -17,6 +17,7 @@
 #include <string>
 
 #include "base/lifetime.h"
+#include "server/io/acks.h"
 #include "server/io/io.h"
 #include "server/io/thread.h"
 #include "server/tls/context.h"
@@ -31,7 +32,7 @@ constexpr size_t kTlsWriteBytesMax = 256 * 1024;
 
 enum class HandshakeResult { kOk, kPlain, kFailed, kWaiting };  // kWaiting: for the client, in the middle of it
 
-class Stream final : public io::Stream, public io::Movable, private io::StreamHandler {
+class Stream final : public io::Stream, public io::Movable, public io::AckSource, private io::StreamHandler {
  public:
   using Done = std::function<void(HandshakeResult)>;  // the last call may destroy the stream
 
@@ -54,6 +55,7 @@ class Stream final : public io::Stream, public io::Movable, private io::StreamHa
   std::string local_address() const override { return inner_->local_address(); }
   bool detach() override;
   void attach(io::Loop& loop) override;
+  std::optional<io::AckState> ack_state() const override { return io::ack_state(*inner_); }
 
   const Peer& peer() const { return peer_; }  // after the handshake
   bool encrypted() const { return state_ != State::kPlain; }

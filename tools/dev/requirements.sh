@@ -27,7 +27,7 @@ declare -gA requirement_groups=(
   [browser]="@build chromium chromium-driver python3-selenium"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
   [kubernetes]="@e2e containerd runc containernetworking-plugins iptables nftables prometheus"
-  [interop]="@e2e dnsmasq-base etcd-client faketime fish strace zsh zstd python3-grpcio python3-hpack python3-protobuf"
+  [interop]="@e2e dnsmasq-base etcd-client faketime fish nftables strace zsh zstd python3-grpcio python3-hpack python3-protobuf"
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
   # The documented commands run ./dev build and ./dev image in a network namespace, where nothing can be installed.

@@ -20,6 +20,7 @@
 #include "server/io/real/address.h"
 #include "server/io/real/dial.h"
 #include "server/io/real/process_stats.h"
+#include "server/io/real/tcp_info.h"
 #include "server/io/thread.h"
 
 namespace fairlead::io {
@@ -28,7 +29,7 @@ namespace {
 // --- stream --------------------------------------------------------------------------------------------------------
 
 // States: connecting (the name is looked up, addresses are tried), open, dead (an error is kept for read()).
-class RealStream final : public Stream, public Movable, private RealLoop::Pollable {
+class RealStream final : public Stream, public Movable, public AckSource, private RealLoop::Pollable {
  public:
   RealStream(RealLoop* loop, int fd, std::string peer) : loop_(loop), fd_(fd), peer_(std::move(peer)) {
     state_ = State::kOpen;
@@ -68,6 +69,7 @@ class RealStream final : public Stream, public Movable, private RealLoop::Pollab
     return state_ == State::kOpen;
   }
   void attach(Loop& loop) override { loop_ = &dynamic_cast<RealLoop&>(loop); }
+  std::optional<AckState> ack_state() const override { return read_ack_state(fd_); }
 
   void find_name(const std::shared_ptr<NameResolver>& names, const HostPort& host_port);
   void start_connecting(std::vector<SocketAddress> addresses) {

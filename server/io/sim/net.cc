@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/check.h"
+#include "server/io/acks.h"
 #include "server/io/sim/process.h"
 
 namespace fairlead::io::sim {
@@ -49,6 +50,15 @@ struct Side {
   bool peer_wants_room = false;
   bool closed = false;    // no stream reads here any more
   bool vanished = false;  // power cut: nothing answers
+  // Acknowledgements need no events of their own, because they matter only when ack_state() is called.
+  std::deque<Nanos> acks_due;  // arrival times of the acknowledgements that are on their way to this side
+  bool ack_lost = false;
+  Nanos heard_at = 0;  // when the last data or acknowledgement arrived
+
+  void receive_acks(Nanos now) {
+    for (; !acks_due.empty() && acks_due.front() <= now; acks_due.pop_front())
+      heard_at = std::max(heard_at, acks_due.front());
+  }
 };
 
 struct Connection {
@@ -90,7 +100,7 @@ struct SimNetwork::Impl {
   void establish(const std::shared_ptr<Connection>& c, SimListener* listener);
 };
 
-class SimStream final : public Stream {
+class SimStream final : public Stream, public AckSource {
  public:
   SimStream(SimNetwork::Impl* network, std::shared_ptr<Connection> c, int side, uint64_t id)
       : network_(network), connection_(std::move(c)), index_(side), id_(id) {
@@ -111,6 +121,7 @@ class SimStream final : public Stream {
   }
   std::string peer_address() const override { return connection_->sides[1 - index_].address; }
   std::string local_address() const override { return connection_->sides[index_].address; }
+  std::optional<AckState> ack_state() const override;
 
   uint64_t id() const { return id_; }
   bool dispatch();  // tells the handler what there is; true if there will be more to tell
@@ -239,6 +250,10 @@ void SimNetwork::Impl::deliver(const std::shared_ptr<Connection>& c, int to, Pie
     case Piece::Kind::kData:
       if (!target.error.is_ok()) return;
       target.inbox += piece.bytes;
+      target.heard_at = scheduler->now();
+      sender.receive_acks(scheduler->now());
+      sender.ack_lost = !link_up(target.host, sender.host);
+      if (!sender.ack_lost) sender.acks_due.push_back(scheduler->now() + faults->distance + faults->delay);
       break;
     case Piece::Kind::kFin:
       target.eof = true;
@@ -407,6 +422,18 @@ IoResult SimStream::writev(std::span<const std::string_view> parts) {
     }
   }
   return result;
+}
+
+std::optional<AckState> SimStream::ack_state() const {
+  Side& side = connection_->sides[index_];
+  const Side& peer = connection_->sides[1 - index_];
+  const Nanos now = network_->scheduler->now();
+  side.receive_acks(now);
+  return AckState{.has_unacknowledged_data =
+                      !peer.coming.empty() || !side.acks_due.empty() || side.ack_lost || peer.peer_wants_room,
+                  .window_closed = peer.peer_wants_room && peer.coming.empty(),
+                  .silence = now - side.heard_at,
+                  .round_trip = 2 * (network_->faults->distance + network_->faults->delay)};
 }
 
 void SimStream::shutdown_write() {

@@ -9,7 +9,7 @@
 
 namespace fairlead::peer {
 
-class MessageTap::Tapped final : public io::Stream {
+class MessageTap::Tapped final : public io::Stream, public io::AckSource {
  public:
   Tapped(MessageTap& tap, std::unique_ptr<io::Stream> inner, bool accepted)
       : tap_(tap), inner_(std::move(inner)), magic_left_(accepted ? kMagic.size() : 0) {}
@@ -53,6 +53,7 @@ class MessageTap::Tapped final : public io::Stream {
   void pause_reading(bool paused) override { inner_->pause_reading(paused); }
   std::string peer_address() const override { return inner_->peer_address(); }
   std::string local_address() const override { return inner_->local_address(); }
+  std::optional<io::AckState> ack_state() const override { return io::ack_state(*inner_); }
 
  private:
   void split_frames() {

@@ -162,6 +162,7 @@ Result<node::Config> node_config(const Options& o) {
   if (o.fairlead_commit_interval_ms < 0 || o.fairlead_commit_interval_ms > 50)
     return invalid_argument("--fairlead-commit-interval must be between 0 and 50ms");
   c.commit_interval = o.fairlead_commit_interval_ms * io::kMillisecond;
+  c.detect_lost_leader = o.fairlead_detect_lost_leader;
   return c;
 }
 
