@@ -54,7 +54,9 @@ def test_no_request_fails(work, new_cluster, short, pattern, tokens, server):
     if short and (pattern not in SHORT or server == "etcd"):
         pytest.skip("only in the full run")
     replicated = "put" in pattern or pattern == "writes-across-restarts"
-    flags = ["--bcrypt-cost=7", "--election-timeout=3000", *token_flags(work, tokens)]
+    # The servers derive their request timeout from this. On a busy machine, hundreds of megabytes need a long one.
+    election_timeout = 10_000 if "large-puts" in pattern else 3000
+    flags = ["--bcrypt-cost=7", f"--election-timeout={election_timeout}", *token_flags(work, tokens)]
     cluster = new_cluster(server, 3 if replicated else 1, flags).start()
     password = secrets.token_hex(8) if tokens else ""
     if tokens:

@@ -317,7 +317,9 @@ Index Raft::slowest_active_match() const {
   Index slowest = commit_;
   if (auto* self = std::get_if<Leader>(&state_)) {
     for (const Progress& peer : self->peers) {
-      if (peer.active && peer.state != ProgressState::kSnapshot) slowest = std::min(slowest, peer.match);
+      // Progress::active would not do, because every quorum check clears it until the peer's next reply.
+      const bool responds = peer.silent_ticks <= options_.election_ticks;
+      if (responds && peer.state != ProgressState::kSnapshot) slowest = std::min(slowest, peer.match);
     }
   }
   return slowest;
