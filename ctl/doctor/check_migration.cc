@@ -208,6 +208,7 @@ class MigrationCheck {
   void check_settings(const EtcdSettings& given) {
     if (!context_.args().empty()) return add_settings_findings(given, "");
     const bool has_variables = context_.given("env-file");
+    const auto owner = given.variables.find("ETCD_NAME");
     bool checked = false;
     for (const MemberView& member : survey_.members) {
       if (!member.answers || member.fairlead()) continue;
@@ -215,12 +216,20 @@ class MigrationCheck {
       if (!flags) {
         add("settings", Level::kUnknown, member.name(), "does not show its flags at /debug/vars",
             "pass the member's flags after --");
+      } else if (owner != given.variables.end() && owner->second != member.name()) {
+        if (!flags->empty()) add_settings_findings({*flags, {}}, member.name());
+        add("settings", Level::kUnknown, member.name(),
+            "its environment variables were not checked, because --env-file belongs to the member " + owner->second,
+            "run this command again with this member's file");
       } else if (!flags->empty() || has_variables) {
         add_settings_findings({*flags, given.variables}, member.name());
         checked = true;
       }
     }
     if (has_variables && !checked) add_settings_findings(given, "");
+    if (has_variables && owner == given.variables.end() && survey_.members.size() > 1)
+      add("settings", Level::kOk, "", "--env-file has no ETCD_NAME, so it was assumed to apply to every member",
+          "if the members' files differ, run this command with each of them");
     if (!has_variables)
       add("settings", checked ? Level::kOk : Level::kUnknown, "", "environment variables were not checked",
           "if etcd has any ETCD_ variables, pass them with --env-file");

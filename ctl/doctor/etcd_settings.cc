@@ -46,6 +46,13 @@ class SettingsCheck {
     if (std::ranges::any_of(findings_, is_unreadable_file)) return findings_;  // The file overrides all else.
     Result<server::Options> options = parse(accepted.flags, accepted.variables);
     if (!accepts(options)) return findings_;
+    // The members usually keep their own files at the same path.
+    if (!options->config_file.empty() && !member_.empty() && options->name != member_) {
+      findings_.clear();
+      add(Level::kUnknown, "the configuration file on this machine belongs to the member " + options->name,
+          "run this command on each member's machine, or pass a copy of its file after --, with --config-file");
+      return findings_;
+    }
     if (const Status complete = server::complete_options(*options); !complete.is_ok()) refuse(complete);
     note_differences(*options, settings.variables);
     if (diagnosis::worst(findings_) == Level::kOk) add(Level::kOk, "Fairlead accepts all settings", "");
@@ -74,7 +81,7 @@ class SettingsCheck {
           "remove the flag before the migration");
     if (variables.contains("ETCD_ROOT_PASSWORD") || variables.contains("ETCD_ROOT_PASSWORD_FILE"))
       add(Level::kWarn, "only the image fairlead-bitnami applies ETCD_ROOT_PASSWORD", "use that image");
-    if (!options.given.contains("data-dir") && !options.given.contains("config-file"))
+    if (!options.given.contains("data-dir"))
       add(Level::kWarn, "no data directory is set, so it depends on the image and the working directory",
           "set --data-dir or ETCD_DATA_DIR to the directory that contains member/, or Fairlead may start empty");
     if (!options.given.contains("enable-v2"))

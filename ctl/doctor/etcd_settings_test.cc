@@ -1,6 +1,10 @@
 #include "ctl/doctor/etcd_settings.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
 
 namespace fairlead::ctl {
 namespace {
@@ -18,6 +22,16 @@ TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
   const diagnosis::Findings findings = check_etcd_settings({{"--config-file=/no/such/file"}, {}}, "m");
   ASSERT_EQ(findings.size(), 1U);
   EXPECT_EQ(findings[0].level, Level::kUnknown);
+}
+
+TEST(EtcdSettings, AConfigurationFileCountsOnlyForTheMemberThatItNames) {
+  const std::string path = testing::TempDir() + "etcd-settings-" + std::to_string(getpid()) + ".yaml";
+  std::ofstream(path) << "name: m1\n";
+  EXPECT_EQ(diagnosis::worst(check_etcd_settings({{"--config-file", path}, {}}, "m1")), Level::kOk);
+  const diagnosis::Findings other = check_etcd_settings({{"--config-file", path}, {}}, "m2");
+  std::filesystem::remove(path);
+  ASSERT_EQ(other.size(), 1U);
+  EXPECT_EQ(other[0].level, Level::kUnknown);
 }
 
 TEST(EtcdSettings, EnvironmentFilesOfBothKindsAreRead) {

@@ -117,6 +117,13 @@ def test_check_migration_reports_refused_settings(work):
     assert "must follow --" in cluster.ctl("check", "migration", "etcd", code=None).stderr
 
 
+def test_check_migration_credits_a_file_only_to_its_member(work):
+    cluster = etcd_cluster(work, 3)
+    (work / "etcd.env").write_text("ETCD_NAME=m1\n")
+    report = json.loads(cluster.ctl("check", "migration", "-w", "json", "--env-file", work / "etcd.env").stdout)
+    assert sorted(finding["member"] for finding in report["findings"] if finding["level"] == "unknown") == ["m0", "m2"]
+
+
 def test_check_migration_finds_members_with_different_data(work):
     cluster = etcd_cluster(work, 3)
     cluster[0].put("key", "aaaaaaaa-value")

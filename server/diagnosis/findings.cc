@@ -8,10 +8,15 @@
 
 #include "base/text.h"
 #include "base/units.h"
+#include "server/diagnosis/limits.h"
 #include "server/diagnosis/replication.h"
 
 namespace fairlead::diagnosis {
 namespace {
+
+constexpr const char* kSplitAdvice =
+    "if this persists, the cluster has split, for example through --force-new-cluster, and both parts accept writes: "
+    "stop the clients, save a snapshot of each part, and keep only one of them (docs/recovery.md)";
 
 constexpr std::string_view kDamagedData = "damaged data: ";  // so begins what a member of ours says of its files
 
@@ -59,6 +64,10 @@ void judge_answers(const Survey& s, Findings& out) {
                      "is a separate cluster from " + v.same_ids_as + ", although both have the same IDs",
                      "if they should be one cluster, stop the clients, and restore every member from the same snapshot "
                      "with its own --name and --initial-advertise-peer-urls and the full --initial-cluster"});
+    else if (v.answers && v.status.header().cluster_id() == s.cluster_id && v.status.leader() != 0 &&
+             s.by_id(v.status.leader()) == nullptr)
+      out.push_back({"leader", Level::kFail, v.endpoint,
+                     "has the same cluster ID, but neither it nor its leader is in the list of members", kSplitAdvice});
     else if (v.answers && v.status.header().cluster_id() == s.cluster_id)
       out.push_back({"members", Level::kWarn, v.endpoint, "is not in the cluster's list of members",
                      "if it was removed, stop it and drop it from --endpoints"});
@@ -121,7 +130,9 @@ void judge_leader(const Survey& s, Findings& out) {
       said.insert(v.status.leader());
     }
   }
-  if (said.size() > 1) {
+  if (std::ranges::count_if(s.members, &MemberView::is_leader) > 1) {
+    out.push_back({"leader", Level::kFail, "", "more than one member claims to be the leader", kSplitAdvice});
+  } else if (said.size() > 1) {
     out.push_back({"leader", Level::kWarn, "", "members report different leaders",
                    "an election may be in progress; if this persists, check the network between members"});
   } else if (!none && !leader && !said.empty() && (s.have_list || s.proxies.empty())) {
@@ -346,6 +357,7 @@ Findings judge_service(const Survey& s, const Limits& limits) {
   judge_leader(s, out);
   judge_reads(s, out);
   check_stalled_writes(s, out);
+  check_failing_audit_logs(s, out);
   check_replication(s, out);
   judge_alarms(s, out);
   judge_damage(s, out);

@@ -63,6 +63,15 @@ TEST(Findings, AHealthyClusterHasNone) {
   EXPECT_GE(all.size(), 8u) << "what was looked at is said";
 }
 
+TEST(Findings, ASplitClusterFailsWhicheverPartListsTheMembers) {
+  Survey s = healthy();
+  s.members[1].status.set_leader(2);
+  EXPECT_EQ(complaints(judge_service(s, Limits())), Lines{"fail leader"});
+  s.strangers = {s.members[0]};
+  s.members = {s.members[1]};
+  EXPECT_EQ(complaints(judge_service(s, Limits())), Lines{"fail leader 10.0.0.1:2379"});
+}
+
 TEST(Findings, WhoDoesNotAnswer) {
   Survey s = healthy();
   s.members[1].answers = false;

@@ -62,13 +62,8 @@ void check_quotas(const Metrics& metrics, const std::string& unit, Findings& out
 void check_audit(const Survey& survey, Findings& out) {
   for (const MemberView& member : survey.members) {
     if (!member.metrics) continue;
-    const bool rejects = member.metrics->value("fairlead_audit_failing", {{"strict", "true"}}) > 0;
     const auto dropped = static_cast<int64_t>(member.metrics->value("fairlead_audit_dropped_lines_total"));
-    if (member.metrics->value("fairlead_audit_failing") > 0)
-      out.push_back({"audit", Level::kFail, member.name(),
-                     std::string("the audit log cannot be written") + (rejects ? ", so requests are rejected" : ""),
-                     "check the disk of --fairlead-audit-log; the member's log names the error"});
-    else if (dropped > 0)
+    if (dropped > 0)
       out.push_back({"audit", Level::kWarn, member.name(),
                      "the audit log has dropped " + format_count(dropped, "line") + " since the member started",
                      "use a faster disk for --fairlead-audit-log, or log fewer kinds of event"});
@@ -80,6 +75,16 @@ void check_audit(const Survey& survey, Findings& out) {
 }
 
 }  // namespace
+
+void check_failing_audit_logs(const Survey& survey, Findings& out) {
+  for (const MemberView& member : survey.members) {
+    if (!member.metrics || member.metrics->value("fairlead_audit_failing") == 0) continue;
+    const bool rejects = member.metrics->value("fairlead_audit_failing", {{"strict", "true"}}) > 0;
+    out.push_back({"audit", Level::kFail, member.name(),
+                   std::string("the audit log cannot be written") + (rejects ? ", so requests are rejected" : ""),
+                   "check the disk of --fairlead-audit-log; the member's log names the error"});
+  }
+}
 
 void check_limits_and_audit(const Survey& survey, Findings& out) {
   check_files(survey, out);

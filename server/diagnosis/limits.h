@@ -7,5 +7,6 @@ namespace fairlead::diagnosis {
 
 // Adds nothing for a cluster that uses none of them.
 void check_limits_and_audit(const Survey& survey, Findings& out);
+void check_failing_audit_logs(const Survey& survey, Findings& out);
 
 }  // namespace fairlead::diagnosis
