@@ -7,6 +7,7 @@ import json
 import random
 import secrets
 import shutil
+import signal
 
 import pytest
 from harness import CallError, Cluster, Member, b64, fairleadctl, run, wait_for
@@ -132,10 +133,20 @@ def test_strict_mode_rejects_writes_while_the_log_fails(work, strict):
     assert (member.get("second") is None) == strict
     assert member.healthy() and member.call("lease/keepalive", {"ID": lease})["result"]["TTL"] == "600"
     assert "the audit log cannot be written" in member.ctl("doctor", "--sample=0s", code=None).stdout
+    assert "the audit log cannot be written" in member.ctl("status", code=1).stdout
 
     log_of(member).parent.mkdir()
     revision = int(wait_for("a write", lambda: member.put("last", "1"))["header"]["revision"])
     assert [line["revision"] for line in lines_of(member) if "changed" in line] == list(range(2, revision + 1))
+
+
+def test_a_second_signal_loses_no_line(work):
+    member = start(work)[0]
+    member.put("key", "value")
+    for number in signal.SIGSTOP, signal.SIGTERM, signal.SIGINT, signal.SIGCONT:
+        member.send_signal(number)
+    assert member.wait() == 0
+    assert only(lines_of(member), revision=2, changed=True)
 
 
 def test_every_acknowledged_write_has_one_line(work):

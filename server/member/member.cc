@@ -198,7 +198,14 @@ void Member::disconnect_if_demoted() {
 // ---- stop
 
 void Member::stop(std::string_view reason) {
-  if (phase_ != Phase::kRunning) return finish_stop();
+  if (phase_ != Phase::kRunning) {
+    if (!audit_log_) return finish_stop();
+    // A second signal ends the wait for clients, but their acknowledged calls must still reach the audit log.
+    if (phase_ == Phase::kFlushing || phase_ == Phase::kStopped) return;
+    phase_ = Phase::kDrained;
+    client_server_->stop();
+    return flush_telemetry();
+  }
   phase_ = Phase::kStopping;
   callbacks_.on_stopping(reason);
   if (reason != kReasonRemoved) return node_->prepare_to_stop(lifetime_.guard([this] { drain(kDrainMax); }));
