@@ -26,7 +26,7 @@ TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
 
 TEST(EtcdSettings, AConfigurationFileCountsOnlyForTheMemberThatItNames) {
   const std::string path = testing::TempDir() + "etcd-settings-" + std::to_string(getpid()) + ".yaml";
-  std::ofstream(path) << "name: m1\n";
+  std::ofstream(path) << "name: m1\ndata-dir: /d\n";
   EXPECT_EQ(diagnosis::worst(check_etcd_settings({{"--config-file", path}, {}}, "m1")), Level::kOk);
   const diagnosis::Findings other = check_etcd_settings({{"--config-file", path}, {}}, "m2");
   std::filesystem::remove(path);
