@@ -105,62 +105,62 @@ enum class PlantedBug : uint8_t {
   kSilenceIsSuccess,      // a switchover reports success although it cannot reach its source
 
   // The operator's: kPlantedRules.
-  kOperatorTwoChanges,              // a change of the members begins while another one is under way
-  kOperatorLearnerWaitsForever,     // a new member that never answers is not given up
-  kOperatorQuorumNotAsked,          // a member is removed whether or not a quorum of the others serves
-  kOperatorLeaderNotMoved,          // a member that leads is removed as it is
-  kOperatorTokenByName,             // two clusters that had one name after the other have the same token
-  kOperatorNewWithData,             // a member that has data is started as new
-  kOperatorIdsIgnored,              // members of another cluster are taken for this one's
-  kOperatorRestartDeparts,          // a member without a pod is replaced
-  kOperatorVolumeFirst,             // the volume of a member that left is deleted under its pod
-  kOperatorLastOfList,              // the last of the list is removed, not the one with the ID
-  kOperatorAsksAnybody,             // the newest member is asked for changes, voter or not
-  kOperatorBelievesRemoval,         // a member counts as removed before the list says so
-  kOperatorOldReads,                // what was read when all was well is taken for what is there
-  kOperatorSilenceIsHealth,         // a member that does not answer counts as one that does
-  kOperatorTakesForeign,            // an object of somebody else is taken over
-  kOperatorDrawsAgain,              // a FairleadMember gets a name that is not recorded
-  kOperatorEndingIsGone,            // a pod that is ending counts as gone
-  kOperatorFollowsImage,            // a changed image is taken over while a member joins or leaves
-  kOperatorRollsTogether,           // a changed image reaches the next pod before the one before serves
-  kOperatorNoRecord,                // a member is added without a record of it
-  kOperatorKeepsMistake,            // a corrected image does not replace one that never came up
-  kOperatorFenceIgnored,            // an operator with an outdated journal changes the members
-  kOperatorOutageIsAbsence,         // what the API server does not list counts as gone
-  kOperatorNoWayBack,               // a new member is added to the end though the size was taken back
-  kOperatorSilenceIsFailure,        // a member that is silent for a moment is replaced
-  kOperatorForcesPods,              // pods are deleted without waiting for their node
-  kOperatorBeginsAnew,              // after a lost quorum members begin on empty volumes
-  kOperatorBudgetLate,              // the budget is raised when the new member votes already
-  kOperatorReadyPeersOnly,          // members find only those that are ready
-  kOperatorRestoresUnchecked,       // members stop before the snapshot is known to be good
-  kOperatorRevisionFalls,           // a restore goes above the snapshot's revision, but not above the cluster's
-  kOperatorBackupsByName,           // backups are filed under the cluster's name, which another cluster may have
-  kOperatorLocksOut,                // a snapshot that asks for passwords goes into a cluster that has none
-  kOperatorExpiresLastGood,         // a backup whose drill has failed pushes out a good one
-  kOperatorNoOverlap,               // certificates of another authority are shown to members that do not know it yet
-  kOperatorSwitchesAtOnce,          // members go from http to https without speaking both
-  kOperatorIgnoresPredecessor,      // members start beside those of an earlier FairleadCluster
-  kOperatorUnreadableIsEmpty,       // a store that cannot be read counts as empty
-  kOperatorVolumesUnprotected,      // PersistentVolumes keep the reclaim policy Delete
-  kOperatorRestoresAgain,           // a restore runs although its ID is done
-  kOperatorDamagedIsEmpty,          // a damaged volume counts as an empty one
-  kOperatorSpecAtOnce,              // a deleted pod returns with the new spec before its turn
-  kOperatorBadSpecIsFailure,        // a member is replaced because its new image crashes
-  kOperatorNoDryRun,                // a pod is deleted although its replacement is rejected
-  kOperatorIgnoresNodes,            // members stay on one node
-  kOperatorRepairWaits,             // a stuck addition blocks a repair
-  kOperatorStoreUnchecked,          // a cluster that starts empty does not read its backup store
-  kOperatorForgetsRestoreIds,       // the IDs of restores are not read from retained volumes
-  kOperatorIgnoresSource,           // a cluster without data starts by initialRole alone
-  kOperatorServesUnchecked,         // a primary on old volumes serves although its source cannot be reached
-  kOperatorStandbyUngated,          // a new standby accepts writes until its replicator attaches
-  kOperatorFollowsDrill,            // the copy of a drill counts as a primary
-  kOperatorRestoreWithoutBackup,    // a restore does not end with a backup
-  kOperatorRestoresAnyLine,         // a total loss is repaired with the newest backup of any timeline
-  kOperatorAgentStays,              // an agent on a node that is not ready is not replaced
-  kOperatorSecretsIgnored,          // an agent keeps the Secrets that it started with
+  kOperatorTwoChanges,           // a change of the members begins while another one is under way
+  kOperatorLearnerWaitsForever,  // a new member that never answers is not given up
+  kOperatorQuorumNotAsked,       // a member is removed whether or not a quorum of the others serves
+  kOperatorLeaderNotMoved,       // a member that leads is removed as it is
+  kOperatorTokenByName,          // two clusters that had one name after the other have the same token
+  kOperatorNewWithData,          // a member that has data is started as new
+  kOperatorIdsIgnored,           // members of another cluster are taken for this one's
+  kOperatorRestartDeparts,       // a member without a pod is replaced
+  kOperatorVolumeFirst,          // the volume of a member that left is deleted under its pod
+  kOperatorLastOfList,           // the last of the list is removed, not the one with the ID
+  kOperatorAsksAnybody,          // the newest member is asked for changes, voter or not
+  kOperatorBelievesRemoval,      // a member counts as removed before the list says so
+  kOperatorOldReads,             // what was read when all was well is taken for what is there
+  kOperatorSilenceIsHealth,      // a member that does not answer counts as one that does
+  kOperatorTakesForeign,         // an object of somebody else is taken over
+  kOperatorDrawsAgain,           // a FairleadMember gets a name that is not recorded
+  kOperatorEndingIsGone,         // a pod that is ending counts as gone
+  kOperatorFollowsImage,         // a changed image is taken over while a member joins or leaves
+  kOperatorRollsTogether,        // a changed image reaches the next pod before the one before serves
+  kOperatorNoRecord,             // a member is added without a record of it
+  kOperatorKeepsMistake,         // a corrected image does not replace one that never came up
+  kOperatorFenceIgnored,         // an operator with an outdated journal changes the members
+  kOperatorOutageIsAbsence,      // what the API server does not list counts as gone
+  kOperatorNoWayBack,            // a new member is added to the end though the size was taken back
+  kOperatorSilenceIsFailure,     // a member that is silent for a moment is replaced
+  kOperatorForcesPods,           // pods are deleted without waiting for their node
+  kOperatorBeginsAnew,           // after a lost quorum members begin on empty volumes
+  kOperatorBudgetLate,           // the budget is raised when the new member votes already
+  kOperatorReadyPeersOnly,       // members find only those that are ready
+  kOperatorRestoresUnchecked,    // members stop before the snapshot is known to be good
+  kOperatorRevisionFalls,        // a restore goes above the snapshot's revision, but not above the cluster's
+  kOperatorBackupsByName,        // backups are filed under the cluster's name, which another cluster may have
+  kOperatorLocksOut,             // a snapshot that asks for passwords goes into a cluster that has none
+  kOperatorExpiresLastGood,      // a backup whose drill has failed pushes out a good one
+  kOperatorNoOverlap,            // certificates of another authority are shown to members that do not know it yet
+  kOperatorSwitchesAtOnce,       // members go from http to https without speaking both
+  kOperatorIgnoresPredecessor,   // members start beside those of an earlier FairleadCluster
+  kOperatorUnreadableIsEmpty,    // a store that cannot be read counts as empty
+  kOperatorVolumesUnprotected,   // PersistentVolumes keep the reclaim policy Delete
+  kOperatorRestoresAgain,        // a restore runs although its ID is done
+  kOperatorDamagedIsEmpty,       // a damaged volume counts as an empty one
+  kOperatorSpecAtOnce,           // a deleted pod returns with the new spec before its turn
+  kOperatorBadSpecIsFailure,     // a member is replaced because its new image crashes
+  kOperatorNoDryRun,             // a pod is deleted although its replacement is rejected
+  kOperatorIgnoresNodes,         // members stay on one node
+  kOperatorRepairWaits,          // a stuck addition blocks a repair
+  kOperatorStoreUnchecked,  // a cluster that starts empty does not read its backup store
+  kOperatorForgetsRestoreIds,  // the IDs of restores are not read from retained volumes
+  kOperatorIgnoresSource,  // a cluster without data starts by initialRole alone
+  kOperatorServesUnchecked,  // a primary on old volumes serves although its source cannot be reached
+  kOperatorStandbyUngated,  // a new standby accepts writes until its replicator attaches
+  kOperatorFollowsDrill,  // the copy of a drill counts as a primary
+  kOperatorRestoreWithoutBackup,  // a restore does not end with a backup
+  kOperatorRestoresAnyLine,  // a total loss is repaired with the newest backup of any timeline
+  kOperatorAgentStays,  // an agent on a node that is not ready is not replaced
+  kOperatorSecretsIgnored,  // an agent keeps the Secrets that it started with
   kOperatorTwoPrimariesUnreported,  // a cluster stays Ready beside another primary
 };
 
