@@ -66,7 +66,6 @@ enum class PlantedBug : uint8_t {
   kFailoverUnlimited,      // early elections are not rate limited
   kPausedLeaderSuspected,  // a silent leader is suspected although its kernel acknowledges data
   kClosedWindowSuspected,  // a leader is suspected because its receive window is closed
-  kRoundTripIgnored,       // a distant leader is suspected before its acknowledgement can arrive
   kLeaseNotExtended,       // a new leader does not extend leases for the time that its predecessor may still renew them
   kSlowLeaderStays,        // a leader that applies slowly does not hand over
   kSlowLeaderUnbounded,    // a leader that applies slowly accepts proposals without a limit
@@ -225,7 +224,6 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kFailoverUnlimited, "failover_unlimited"},
     {PlantedBug::kPausedLeaderSuspected, "paused_leader_suspected"},
     {PlantedBug::kClosedWindowSuspected, "closed_window_suspected"},
-    {PlantedBug::kRoundTripIgnored, "round_trip_ignored"},
     {PlantedBug::kLeaseNotExtended, "lease_not_extended"},
     {PlantedBug::kSlowLeaderStays, "slow_leader_stays"},
     {PlantedBug::kSlowLeaderUnbounded, "slow_leader_unbounded"},

@@ -25,8 +25,8 @@ bool HostMonitor::check(io::Nanos now, const io::AckState& state) {
     return false;
   }
   if (!waiting_since_ || was_paused || state.silence < now - *waiting_since_) waiting_since_ = now;
-  const io::Nanos round_trip = PLANTED(kRoundTripIgnored) ? 0 : state.round_trip;
-  return now - *waiting_since_ >= ack_timeout_ + round_trip && state.silence >= 2 * heartbeat_interval_ + round_trip;
+  return now - *waiting_since_ >= ack_timeout_ + state.round_trip &&
+         state.silence >= 2 * heartbeat_interval_ + state.round_trip;
 }
 
 }  // namespace fairlead::peer
