@@ -369,6 +369,7 @@ TEST(NodeHash, AStateThatIsBeingSwitchedInIsNotHashed) {
     n.hasher().hash_kv(seen + 10, [&late](const Status& s, const HashReply& r) { late = {true, s, r}; });
   });
   put(100);
+  cluster.run_for(1200 * io::kMillisecond);  // The leader keeps its log for an election timeout.
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{cluster.node(0).keyspace().revision(), false}).is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
