@@ -74,6 +74,18 @@ state::History HistoryGuard::history() const {
   return history;
 }
 
+std::optional<std::string> HistoryGuard::overruled(const state::History& remote, bool published) const {
+  state::History local = history();
+  const raft::Raft& raft = *replica_.raft;
+  // The leader commits the entries that a follower has acknowledged before the follower learns of it.
+  const bool may_have_committed = raft.leader() && !replica_.start_guard->stale() && !local.terms.empty() &&
+                                  local.terms.back().term == raft.term() && !remote.terms.empty() &&
+                                  remote.terms.back().term < raft.term();
+  if (may_have_committed) local.applied = raft.log().last_index();
+  if (!published && !may_have_committed) return std::nullopt;
+  return state::TermHistory::overruled(local, remote);
+}
+
 // A leader that has committed an entry in its own term has the support of a majority.
 bool HistoryGuard::is_confirmed_leader() const {
   return replica_.raft->is_leader() && replica_.state().applied_term() == replica_.raft->term();

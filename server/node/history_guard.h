@@ -18,6 +18,9 @@ class HistoryGuard {
       : replica_(replica), proposals_(proposals), peer_calls_(peer_calls) {}
 
   state::History history() const;  // the leader and first index of recent terms, sent in the peer handshake
+  // Describes a term in a peer's log that this member has helped to replace, if there is one. `published` is whether
+  // this process has applied an entry of its own.
+  std::optional<std::string> overruled(const state::History& remote, bool published) const;
   // Records the result of comparing histories during a handshake.
   void set_difference(MemberId peer, const std::optional<std::string>& difference);
   // No Raft messages are exchanged with a contradicting peer, so both logs stay unchanged until one member exits.

@@ -235,9 +235,8 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
   std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
   // have been acknowledged. The missing start is not adopted, so that both sides detect the divergence.
-  const bool forgotten =
-      !difference && publisher_.published() && replica_.start_guard->lacks_local_start(remote.starts);
-  if (forgotten) difference = state::TermHistory::overruled(local, remote.history);
+  const bool forgotten = !difference && replica_.start_guard->lacks_local_start(remote.starts);
+  if (forgotten) difference = histories_.overruled(remote.history, publisher_.published());
   if (!forgotten || !difference)
     replica_.start_guard->on_peer_starts(remote.from, remote.start_counter, remote.starts, publisher_.published());
   histories_.set_difference(remote.from, difference);
