@@ -90,6 +90,36 @@ def test_lines_name_the_caller_and_hide_secrets(work):
     assert "Maintenance/Alarm" not in {line["operation"] for line in lines}
 
 
+def test_a_v2_request_is_logged_under_a_name_only_with_its_password(work):
+    member = start(work, "--enable-v2")[0]
+    password = secrets.token_hex(8)
+    right, wrong = ({"Authorization": f"Basic {b64(f'root:{given}')}"} for given in (password, "wrong"))
+    member.request("PUT", "/v2/auth/users/root", {"user": "root", "password": password}).check()
+    member.request("PUT", "/v2/auth/enable").check()
+    member.request("PUT", "/v2/keys/invalid?ttl=x", headers=wrong)
+    member.request("DELETE", "/v2/keys/a//b", headers=wrong)
+    member.request("PUT", "/v2/keys/denied?value=1", headers=wrong)
+    member.request("PUT", "/v2/auth/users/root", {"user": "root", "password": secrets.token_hex(8)}, headers=right).check()
+    assert [(line["user"], line["result"]) for line in lines_of(member)[-4:]] == [
+        ("", "failed"),
+        ("", "failed"),
+        ("root", "denied"),
+        ("root", "ok"),
+    ]
+
+
+def test_refused_certificates_are_logged(work, pki):
+    tls = pki.issue("root")
+    member = Member(work, tls=tls)
+    member.flags = [*tls.client_auth_flags(), f"--fairlead-audit-log={log_of(member)}", "--fairlead-audit-log-events=denials"]
+    enable_auth(member.start(), secrets.token_hex(8))
+    other_site = {"Origin": "https://other.test"}
+    refused = [("/v3/kv/put", {}, 400), ("/v3/kv/put", other_site, 403), ("/ui/api/etcdserverpb.KV/Txn", other_site, 403)]
+    for path, headers, status in refused:
+        assert member.request("POST", path, {}, headers=headers).status == status
+    assert [(line["path"], line["status"]) for line in lines_of(member)] == [(path, status) for path, _, status in refused]
+
+
 def test_reads_are_logged_on_request(work):
     member = start(work, "--fairlead-audit-log-events=reads")[0]
     member.put("a", "1")
@@ -118,6 +148,33 @@ def test_rotation_keeps_the_size(work):
     revisions = [line["revision"] for line in lines_of(member)]
     assert revisions == list(range(revisions[0], 62)) and 20 < len(revisions) < 40
     assert sum(file.stat().st_size for file in log_of(member).parent.iterdir()) <= 1 << 20
+
+
+def test_a_failing_rotation_keeps_the_old_files(work):
+    """A file that is mounted into a container cannot be renamed."""
+    if run("unshare", "--map-root-user", "--mount", "true", code=None).returncode != 0:
+        pytest.skip("needs a mount namespace")
+    member = Member(work)
+    log = log_of(member)
+    log.parent.mkdir()
+    log.write_text("\n" * (1 << 17))
+    for age in 1, 2:
+        log.with_suffix(f".log.{age}").write_text(f"{age}")
+    member.prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', log]
+    member.start(f"--fairlead-audit-log={log}", "--fairlead-audit-log-size=1MiB").put("key", "value")
+    wait_for("three attempts", lambda: member.metrics()["fairlead_audit_write_errors_total"] >= 3)
+    assert {file.name: file.read_text() for file in log.parent.glob("*.[0-9]")} == {"audit.log.2": "1", "audit.log.3": "2"}
+
+
+def test_lost_lines_are_counted_after_the_lock_file_was_deleted(work):
+    member = start(work)[0]
+    for file in log_of(member).parent.iterdir():
+        file.unlink()
+    log_of(member).mkdir()  # The log cannot be written.
+    member.put("key", "value")
+    member.stop()
+    log_of(member).rmdir()
+    assert only(lines_of(member.start()), operation="AuditGap")["dropped_lines"] == 1
 
 
 @pytest.mark.parametrize("strict", [True, False])

@@ -64,8 +64,8 @@ HttpAudit Api::http_audit(const ApiOptions& options) {
   return
       [this, v2_user = options.v2_user](const net::HttpRequest& request, HttpAccess access, net::HttpReplyPtr& reply) {
         if (access != HttpAccess::kV2 && access != HttpAccess::kDiscovery && access != HttpAccess::kAdmin) return true;
-        std::string user = access == HttpAccess::kV2 && v2_user ? v2_user(request) : access_.caller_name(request);
-        return audit_->admit(request, access, std::move(user), reply);
+        if (access == HttpAccess::kV2 && v2_user) return audit_->admit(request, access, v2_user(request), reply);
+        return audit_->admit(request, access, [name = access_.caller_name(request)](bool) { return name; }, reply);
       };
 }
 

@@ -64,7 +64,7 @@ struct ApiOptions {
   std::set<std::string> host_whitelist = {"*"};  // hosts of plain HTTP requests; "*" or none: all
   EndpointHandler serve_v2;                      // may be empty
   audit::Log* audit_log = nullptr;               // It must outlive the Api.
-  std::function<std::string(const net::HttpRequest&)> v2_user;  // The audit log needs it for serve_v2.
+  std::function<CallAudit::HttpUser(const net::HttpRequest&)> v2_user;  // The audit log needs it for serve_v2.
 };
 
 class Api {

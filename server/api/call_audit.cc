@@ -42,6 +42,14 @@ Outcome outcome_of(const Status& status, audit::Event event, const net::CallNote
   return may_have_effect ? Outcome::kUnknown : Outcome::kFailed;
 }
 
+Outcome outcome_of_http(std::string_view path, int status, audit::Event event) {
+  if (status < 300) return Outcome::kOk;
+  // The v2 API uses 403 for errors such as "not a file". The gateway gets here only if it refuses a certificate.
+  if (status == 401 || (status == 403 && !path.starts_with("/v2/")) || (status == 400 && path.starts_with("/v3")))
+    return Outcome::kDenied;
+  return status >= 500 && event != audit::kReads ? Outcome::kUnknown : Outcome::kFailed;
+}
+
 }  // namespace
 
 // Logs a request when its response starts.
@@ -49,7 +57,8 @@ class CallAudit::HttpReply final : public net::HttpReply {
  public:
   struct Request {
     audit::Event event;
-    std::string user, address, operation, path;
+    HttpUser user;
+    std::string address, operation, path;
     size_t bytes = 0;
   };
 
@@ -75,14 +84,11 @@ class CallAudit::HttpReply final : public net::HttpReply {
 
  private:
   void log(const net::HttpResponse& response) {
-    const bool is_v2 = request_.path.starts_with("/v2/");  // It uses 403 for errors such as "not a file".
-    const Outcome outcome = response.status < 400                                          ? Outcome::kOk
-                            : response.status == 401 || (response.status == 403 && !is_v2) ? Outcome::kDenied
-                            : response.status >= 500 && request_.event != audit::kReads    ? Outcome::kUnknown
-                                                                                           : Outcome::kFailed;
+    const Outcome outcome = outcome_of_http(request_.path, response.status, request_.event);
     if (!audit_.selects(request_.event, outcome)) return;
     audit::Line& line = audit_.line_;
-    line.begin(audit_.world_.loop->wall_ms(), request_.user, request_.address, request_.operation);
+    line.begin(audit_.world_.loop->wall_ms(), request_.user(outcome == Outcome::kDenied), request_.address,
+               request_.operation);
     line.text("path", request_.path);
     line.outcome(outcome);
     line.number("status", response.status);
@@ -120,7 +126,7 @@ Status CallAudit::admit(const net::Router::Route& route, const Bytes* request) {
   return unavailable(std::string(kAuditFailing)).with_reason(kReasonAuditFailing);
 }
 
-bool CallAudit::admit(const net::HttpRequest& request, HttpAccess access, std::string user, net::HttpReplyPtr& reply) {
+bool CallAudit::admit(const net::HttpRequest& request, HttpAccess access, HttpUser user, net::HttpReplyPtr& reply) {
   // The path of a discovery request starts with its token.
   const bool has_token = access == HttpAccess::kDiscovery && request.path != "/" && request.path != "/new";
   audit::Event event = has_token || request.path.starts_with("/v2/keys") ? audit::kWrites : audit::kAdmin;

@@ -19,6 +19,8 @@ namespace fairlead::api {
 
 class CallAudit final : public net::CallObserver {
  public:
+  using HttpUser = std::function<std::string(bool denied)>;  // called when the response starts
+
   // All calls are also passed on to `next`.
   CallAudit(const io::World& world, const node::Node& node, AccessControl& access, audit::Log& log,
             net::CallObserver& next)
@@ -27,7 +29,7 @@ class CallAudit final : public net::CallObserver {
   // In strict mode, rejects a call that would be logged while the log is failing. `request` is null for a stream.
   Status admit(const net::Router::Route& route, const Bytes* request);
   // Replaces `reply` by one that logs the response. Returns false if strict mode has rejected the request.
-  bool admit(const net::HttpRequest& request, HttpAccess access, std::string user, net::HttpReplyPtr& reply);
+  bool admit(const net::HttpRequest& request, HttpAccess access, HttpUser user, net::HttpReplyPtr& reply);
   // A watch stream has a line for each of its watches, instead of one for itself.
   void on_watch(net::ServerCall& call, std::string_view key, std::string_view range_end, const Status& status);
 

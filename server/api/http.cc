@@ -87,19 +87,29 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
     return reply->send(net::plain_error(421, unknown_host_text(host)));
   }
   const std::optional<HttpAccess> access = http_access_of(request.path, kClientPort);
+  // A request that is refused here never becomes a gRPC call, so it needs its own line in the audit log.
+  const auto audit_refusal = [&] {
+    return !options_.audit ||
+           options_.audit(request, access == HttpAccess::kDiscovery ? *access : HttpAccess::kAdmin, reply);
+  };
+  if (access == HttpAccess::kConsole && console_ && net::borrows_certificate(request) && !audit_refusal()) return;
   if (access && console_ && console_(request, reply)) return;  // It has a stricter rule for other sites.
   if (const std::string site(request.header("origin"));
-      net::borrows_certificate(request) && (site == "*" || !options_.cors.contains(site)))
+      net::borrows_certificate(request) && (site == "*" || !options_.cors.contains(site))) {
+    if (!audit_refusal()) return;
     return reply->send(net::plain_error(
         403,
         "a page of another site may not use this client certificate; to allow the site, add its origin to --cors"));
+  }
   bool gateway = options_.gateway_enabled && access == HttpAccess::kGateway;
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
-  if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())
+  if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled()) {
+    if (!audit_refusal()) return;
     return reply->send(
         net::plain_error(400,
                          "CommonName of client sending a request against gateway will be ignored and not "
                          "used as expected"));
+  }
   std::string origin = allowed(options_.cors, "*") ? "*" : std::string(request.header("origin"));
   if (origin == "*" || allowed(options_.cors, origin))
     reply = std::make_unique<CorsReply>(std::move(reply), std::move(origin));

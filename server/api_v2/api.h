@@ -21,9 +21,8 @@ class Api {
 
   // Takes ownership of the reply and returns true if the request is for the v2 API.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
-  // For the audit log. Passwords are not verified while authentication is disabled, so only a certificate counts.
-  std::string user_of(const net::HttpRequest& request) const {
-    return auth_.enabled() ? Credentials::of(request).user : request.peer_common_name;
+  std::function<std::string(bool denied)> user_of(const net::HttpRequest& request) const {
+    return auth_.user_of(request);
   }
   void end_watches() { keys_.end_watches(); }
 

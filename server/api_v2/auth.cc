@@ -39,6 +39,17 @@ Auth::Auth(const io::World& world, node::Node& node, int bcrypt_cost)
 
 // ---- checks
 
+std::function<std::string(bool denied)> Auth::user_of(const net::HttpRequest& request) const {
+  const Credentials given = Credentials::of(request);
+  if (!enabled() || given.kind != Credentials::Kind::kPassword)
+    return [name = enabled() ? given.user : request.peer_common_name](bool) { return name; };
+  // The hash is read now, because the request may change the password or delete the user.
+  const Result<User> user = find_user(node_.state().v2(), given.user);
+  return [this, given, hash = user.is_ok() ? user->password : std::string()](bool denied) {
+    return denied || passwords_.is_cached(given.user, hash, given.password) ? given.user : std::string();
+  };
+}
+
 void Auth::require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
                        std::function<void()> admitted) {
   KeyAccess access{std::move(key), request.method != "GET" && request.method != "HEAD", recursive};

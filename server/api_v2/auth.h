@@ -26,6 +26,9 @@ class Auth {
   void serve(const net::HttpRequest& request, Reply reply);
 
   bool enabled() const { return auth_enabled(node_.state().v2()); }
+  // The result names the request's user for the audit log, once the request has been answered. A name with a password
+  // counts only if that password was verified, or if the request was denied.
+  std::function<std::string(bool denied)> user_of(const net::HttpRequest& request) const;
   // Runs `admitted`, possibly synchronously, if access to the key is permitted. Otherwise it responds with 401, or with
   // 503 if the bcrypt queue is full. GET and HEAD need read permission; other methods need write permission.
   void require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,

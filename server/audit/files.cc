@@ -17,10 +17,12 @@ std::string path_of(const Files& files, int age) {
   return age == 0 ? files.path : files.path + "." + std::to_string(age);
 }
 
+// Only the files before the first unused name move, so that retrying a failed rotation does not push out old files.
 Status rotate(const Files& files) {
-  for (int age = kFiles - 1; age > 0; --age)
-    if (files.disk->exists(path_of(files, age - 1)))
-      RETURN_IF_ERROR(files.disk->rename(path_of(files, age - 1), path_of(files, age)));
+  int unused = 1;
+  while (unused < kFiles - 1 && files.disk->exists(path_of(files, unused))) ++unused;
+  for (int age = unused; age > 0; --age)
+    RETURN_IF_ERROR(files.disk->rename(path_of(files, age - 1), path_of(files, age)));
   return {};
 }
 

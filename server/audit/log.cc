@@ -8,6 +8,16 @@ namespace {
 constexpr io::Nanos kWriteDelay = 100 * io::kMillisecond;
 constexpr io::Nanos kRetryDelay = io::kSecond;
 constexpr size_t kBatchBytes = 512 << 10;  // This much is written without delay.
+
+std::string lock_path(const Files& files) { return files.path + ".lock"; }
+
+// A command such as `mv audit.log* elsewhere` also takes the lock file, which the next process needs for its count.
+void restore_lock(const Files& files, std::shared_ptr<io::File>& lock) {
+  if (files.disk->exists(lock_path(files))) return;
+  if (Result<std::unique_ptr<io::File>> again = files.disk->lock(lock_path(files)); again.is_ok())
+    lock = *std::move(again);
+}
+
 }  // namespace
 
 Log::Log(const io::World& world, io::Workers& workers, Options options)
@@ -24,7 +34,7 @@ Status Log::open() {
   if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/"))
     return invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
   RETURN_IF_ERROR(disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate).status());
-  Result<std::unique_ptr<io::File>> lock = disk.lock(path + ".lock");
+  Result<std::unique_ptr<io::File>> lock = disk.lock(lock_path(files_));
   if (lock.code() == Code::kFailedPrecondition)
     return failed_precondition("another process writes to " + path + "; each member needs its own file");
   ASSIGN_OR_RETURN(lock_, std::move(lock));
@@ -70,6 +80,7 @@ void Log::write() {
   batch_ = std::make_shared<Batch>();
   batch_->lines.swap(buffer_);
   batch_->gap_lines = gap_lines_;
+  batch_->lock = lock_;
   if (gap_lines_ > 0) {
     Line line;
     line.begin(world_.loop->wall_ms(), "", "", "AuditGap");
@@ -78,19 +89,22 @@ void Log::write() {
   }
   batch_started_ = world_.loop->now();
   workers_.run(
-      [batch = batch_, files = files_, lock = lock_, had_failed = has_failed_] {
+      [batch = batch_, files = files_, had_failed = has_failed_] {
+        restore_lock(files, batch->lock);
         std::string_view rest = batch->lines, marker = batch->gap_marker;
         batch->status = files.append(rest);
         batch->written = batch->lines.size() - rest.size();
         if (batch->status.is_ok()) batch->status = files.append(marker);
         const int64_t unwritten = batch->status.is_ok() ? 0 : std::ranges::count(rest, '\n') + batch->gap_lines;
-        if (unwritten > 0 || had_failed || batch->gap_lines > 0) (void)lock->truncate(static_cast<uint64_t>(unwritten));
+        if (unwritten > 0 || had_failed || batch->gap_lines > 0)
+          (void)batch->lock->truncate(static_cast<uint64_t>(unwritten));
       },
       lifetime_.guard([this] { on_written(); }));
 }
 
 void Log::on_written() {
   const std::shared_ptr<Batch> batch = std::move(batch_);
+  lock_ = batch->lock;
   const bool had_failed = std::exchange(has_failed_, !batch->status.is_ok());
   if (has_failed_) {
     ++stats_.write_errors;

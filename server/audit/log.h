@@ -59,7 +59,8 @@ class Log {
     std::string lines;  // unchanged while a worker has the batch
     size_t written = 0;
     int64_t gap_lines = 0;
-    std::string gap_marker;  // follows the lines
+    std::string gap_marker;          // follows the lines
+    std::shared_ptr<io::File> lock;  // The worker may replace it.
     Status status;
   };
   void schedule_write(io::Nanos delay);
