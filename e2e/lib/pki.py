@@ -13,7 +13,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-NEW_KEY = {"ec": ["-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["-nodes", "-newkey", "rsa:2048"]}
+NEW_KEY = {
+    "ec": ["-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"],
+    "rsa": ["-nodes", "-newkey", "rsa:2048"],
+    "rsa1024": ["-nodes", "-newkey", "rsa:1024"],
+}
 CA_CONFIG = """[test]
 database = {0}.db/index
 new_certs_dir = {0}.db
@@ -64,14 +68,15 @@ class Pki:
         self.directory = directory.absolute()
         directory.mkdir(parents=True, exist_ok=True)
 
-    def ca(self, name: str = "ca", *, cn: str = "", days: int = 2, key: str = "ec") -> Certificate:
+    def ca(self, name: str = "ca", *, cn: str = "", days: int = 2, key: str = "ec", extension: str = "") -> Certificate:
         """Creates a self-signed CA, replacing any CA of that name."""
         database = self.directory / f"{name}.db"
         database.mkdir(exist_ok=True)
         for file, content in ("index", ""), ("crlnumber", "01\n"), ("config", CA_CONFIG.format(name)):
             (database / file).write_text(content)
+        options = [*NEW_KEY[key], *([f"-addext={extension}"] if extension else [])]
         self._openssl(
-            "req", "-x509", *NEW_KEY[key], "-subj", f"/CN={cn or name}", "-days", days, "-keyout", f"{name}.key", "-out", f"{name}.crt"
+            "req", "-x509", *options, "-subj", f"/CN={cn or name}", "-days", days, "-keyout", f"{name}.key", "-out", f"{name}.crt"
         )
         return self._paths(name, name)
 

@@ -5,7 +5,10 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <cstring>
+#include <string>
+#include <string_view>
 
 #include "base/text.h"
 #include "base/x509/x509.h"
@@ -78,14 +81,23 @@ bool may_be_used(X509* certificate, bool leaf, bool by_server) {
   return (X509_get_extended_key_usage(certificate) & wanted) != 0 && (leaf || X509_check_ca(certificate) > 0);
 }
 
+// Returns whether Go, and so etcd, accepts the certificate despite the error that OpenSSL reports.
+bool is_accepted_by_go(X509_STORE_CTX* store, bool from_server) {
+  X509* certificate = X509_STORE_CTX_get_current_cert(store);
+  const bool is_leaf = X509_STORE_CTX_get_error_depth(store) == 0;
+  if (X509_STORE_CTX_get_error(store) == X509_V_ERR_INVALID_PURPOSE)
+    return may_be_used(certificate, is_leaf, from_server);
+  const char* host = X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(store), 0);
+  return X509_STORE_CTX_get_error(store) == X509_V_ERR_HOSTNAME_MISMATCH && is_leaf && host != nullptr &&
+         certificate_matches(certificate, host);
+}
+
 // Called for each certificate of a chain that is good so far, from the root to the leaf, and for what is wrong.
 int verify_certificate(int good, X509_STORE_CTX* store) {
   auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
   int depth = X509_STORE_CTX_get_error_depth(store);
   if (!good) {
-    if (X509_STORE_CTX_get_error(store) != X509_V_ERR_INVALID_PURPOSE ||
-        !may_be_used(X509_STORE_CTX_get_current_cert(store), depth == 0, !SSL_is_server(ssl)))
-      return 0;
+    if (!is_accepted_by_go(store, !SSL_is_server(ssl))) return 0;
     X509_STORE_CTX_set_error(store, X509_V_OK);
     return 1;
   }
@@ -143,6 +155,9 @@ Status set_protocol(SSL_CTX* ctx, const Config& config) {
     return internal_error("cannot set the TLS 1.3 cipher suites: " + tls_error_text("unknown error"));
   SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                SSL_OP_PRIORITIZE_CHACHA);
+  // Like Go, accept RSA keys of 1024 bits, and do not apply a CA's constraints on DNS names to the common name.
+  SSL_CTX_set_security_level(ctx, 1);
+  X509_VERIFY_PARAM_set_hostflags(SSL_CTX_get0_param(ctx), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
   // An idle connection holds no record buffers.
   SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   return {};
@@ -209,8 +224,15 @@ bool certificate_matches(x509_st* certificate, const std::string& host) {
     address = address.substr(1, address.size() - 2);
   if (x509::is_ip_address(address)) return X509_check_ip_asc(certificate, address.c_str(), 0) == 1;
   ERR_clear_error();
-  unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-  return X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1;
+  // X509_check_host() rejects wildcards that Go accepts, such as *.etcd and those with an underscore in the name.
+  std::string name = lower_case(host);
+  if (name.ends_with('.')) name.pop_back();
+  if (name.empty()) return false;
+  const size_t dot = name.find('.');
+  const std::string wildcard = dot == 0 || dot == std::string::npos ? name : "*" + name.substr(dot);
+  return std::ranges::any_of(x509::alternative_names(certificate), [&](const std::string& pattern) {
+    return !x509::is_ip_address(pattern) && (lower_case(pattern) == name || lower_case(pattern) == wildcard);
+  });
 }
 
 Material::~Material() {

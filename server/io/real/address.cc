@@ -6,6 +6,9 @@
 
 #include <cstddef>
 #include <cstring>
+#include <fstream>
+#include <iterator>
+#include <sstream>
 
 #include "base/text.h"
 
@@ -13,6 +16,18 @@ namespace fairlead::io {
 namespace {
 
 constexpr std::string_view kUnixPrefix = "unix:";
+
+// getnameinfo() returns only the first name of an address, whereas Go, and so etcd, uses all of them.
+std::vector<std::string> names_in_hosts_file(const std::string& numeric) {
+  std::vector<std::string> names;
+  std::ifstream file("/etc/hosts");
+  for (std::string line; std::getline(file, line);) {
+    std::istringstream words(line.substr(0, line.find('#')));
+    if (std::string address; words >> address && address == numeric)
+      names.insert(names.end(), std::istream_iterator<std::string>(words), std::istream_iterator<std::string>());
+  }
+  return names;
+}
 
 Result<std::vector<SocketAddress>> look_up(const HostPort& host_port, int flags) {
   addrinfo hints{};
@@ -122,7 +137,7 @@ std::string to_string(const SocketAddress& address) {
 
 Result<std::vector<std::string>> names_of_address(const std::string& numeric) {
   ASSIGN_OR_RETURN(std::vector<SocketAddress> addresses, resolve_numeric({numeric, "0"}));
-  std::vector<std::string> out;
+  std::vector<std::string> out = names_in_hosts_file(numeric);
   for (const SocketAddress& address : addresses) {
     char host[NI_MAXHOST];
     int error = getnameinfo(address.get(), address.length, host, sizeof host, nullptr, 0, NI_NAMEREQD);
