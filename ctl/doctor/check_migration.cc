@@ -135,10 +135,11 @@ class MigrationCheck {
   }
 
   void check_space() {
+    constexpr uint64_t kReserveBytes = 128 << 20;  // for the log, and for the floor below which NOSPACE is raised
     int64_t bytes = 0;
     for (const MemberView& member : survey_.members) bytes = std::max(bytes, member.status.dbsizeinuse());
     add("disk", Level::kOk, "",
-        "each member needs up to " + format_bytes(static_cast<uint64_t>(bytes)) +
+        "each member needs up to " + format_bytes(static_cast<uint64_t>(bytes) + kReserveBytes) +
             " of free disk space, because etcd's files are kept; the free space was not checked");
   }
 
