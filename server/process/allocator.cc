@@ -56,6 +56,15 @@ constexpr size_t large_class_within(size_t bytes) {
   return 16 * power + (bytes >> power) / (kLargeBytesMin / 16) - 16;
 }
 
+// Blocks up to this size hold records and are filled soon. Larger ones are often reserves that stay untouched.
+constexpr size_t kPopulatedBytesMax = 320 << 10;
+// One system call costs less than a fault for each page. It fails before Linux 5.14, which does no harm.
+void populate(void* memory, size_t bytes) {
+  constexpr uintptr_t kPageBytes = 4096;
+  const uintptr_t offset = reinterpret_cast<uintptr_t>(memory) % kPageBytes;
+  madvise(static_cast<char*>(memory) - offset, offset + bytes, MADV_POPULATE_WRITE);
+}
+
 [[gnu::noinline]] void* allocate_large(size_t bytes) {
   size_t size_class = large_class_within(bytes);
   if (large_class_bytes(size_class) < bytes) ++size_class;
@@ -66,8 +75,11 @@ constexpr size_t large_class_within(size_t bytes) {
       return std::exchange(first, first->next);
     }
   }
-  if (bytes % kHugePageBytes != 0)
-    return std::malloc(size_class < kLargeClasses ? large_class_bytes(size_class) : bytes);
+  if (bytes % kHugePageBytes != 0) {
+    void* memory = std::malloc(size_class < kLargeClasses ? large_class_bytes(size_class) : bytes);
+    if (memory != nullptr && bytes <= kPopulatedBytesMax) populate(memory, bytes);
+    return memory;
+  }
   void* memory = std::aligned_alloc(kHugePageBytes, bytes);
   if (memory != nullptr) madvise(memory, bytes, MADV_HUGEPAGE);  // On failure, the block keeps ordinary pages.
   return memory;
