@@ -82,7 +82,7 @@ verb_bench() {
   fi
   case " $* " in *" -h "* | *" --help "*)
     case $1 in
-      archive | replication | sharing | swap) exec python3 -B "$root/bench/features/$1.py" --help ;;
+      archive | everyday | replication | sharing | swap) exec python3 -B "$root/bench/features/$1.py" --help ;;
       kubernetes | zookeeper) exec python3 -B "$root/bench/$1/$1.py" --help ;;
     esac
     exec "$root/bench/run" --help
@@ -107,6 +107,14 @@ verb_bench() {
     go_programs etcd
     say "Sharing a member"
     ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/sharing.py" "${@:2}"
+  fi
+  if [ "${1:-}" = everyday ]; then
+    bench_baseline "$@"
+    bench_programs fairleadctl fairlead-bench
+    go_programs etcd
+    go_own mix "$root/build/mix-client"
+    say "CPU time and latency at everyday rates"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/everyday.py" "${@:2}"
   fi
   if [ "${1:-}" = swap ]; then
     bench_programs fairleadctl

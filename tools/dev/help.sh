@@ -40,7 +40,7 @@ Running many suites:
       all               the above, external and io-threads
       external          suites that need third-party programs, git history or root: interop,
                         docs, examples, charts, released, and samples of the long suites    45 min, 12 min
-  nightly [PART ...]    run all suites, including those too slow for every change           13 h
+  nightly [PART ...]    run all suites, including those too slow for every change           15 h
       --list            print the names of the parts
 
 Testing the server and its tools:
@@ -62,6 +62,8 @@ Testing the server and its tools:
                         a panic and a delay at each failpoint (separate build)              10 min
       heavy [--short] [NAME]
                         heavy patterns of etcd's Go client on both servers; needs root      15 min; short 1 min
+      soak [--short]    Kubernetes' mix with a standby, an archiver and repeated faults;
+                        memory, open files and disk space must level off                    2 h; short 6 min
       memory [--short] [NAME]
                         members in control groups of 256 and 512 MiB; needs root            10 min; short 1 min
 
@@ -157,6 +159,8 @@ Benchmarks:
       backup            backup and restore of 1 GiB, compared with a plain copy             2 min
       archive           a continuous backup's cost, lost writes and replay speed            3 min
       console           the web console's size, load times and effect on puts               6 min
+      everyday [--release COMMIT]
+                        CPU time and latency at 100 to 4,000 writes per second              8 min
       replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
       sharing           a light caller beside a flood; the cost of quotas and the audit log 20 min
       swap              the pause when Fairlead replaces etcd, and the cost of an import    15 min

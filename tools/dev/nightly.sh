@@ -26,6 +26,7 @@ nightly_parts=(
   "swap            test swap"
   "memory          test memory"
   "heavy           test heavy"
+  "soak            test soak"
   "bench           bench --quick --ignore-targets"
   "housekeeping    bench --quick --ignore-targets --contender Fairlead --only housekeeping --only large"
   "published       bench publish --quick"

@@ -193,6 +193,10 @@ long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "
 memory_jobs() { pytest_job memory e2e/memory "$@"; }
 released_jobs() { pytest_job released --isolated e2e/released "$@"; }
 replication_jobs() { pytest_job replication e2e/replication "$@"; }
+soak_jobs() {
+  go_own mix "$root/build/mix-client"
+  pytest_job soak e2e/mix "$@"
+}
 swap_jobs() {
   go_own swap/client "$root/build/swap-client"
   pytest_job swap -n 3 e2e/swap "$@"
@@ -298,7 +302,7 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication | swap)
+    backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication | soak | swap)
       [ "$1" != histories ] || [ -n "${FAIRLEAD_SEED:-}" ] || export FAIRLEAD_SEEDS=${FAIRLEAD_SEEDS:-100}
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       [ "$1" != cluster ] || build_programs fairlead-bench
