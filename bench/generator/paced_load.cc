@@ -67,7 +67,9 @@ class PacedPuts {
                      on_result(put, status);
                    });
     }
-    loop.run_turn(next_ == before ? io::kMillisecond : 0);  // requests are written at the end of an iteration
+    // Requests are written at the end of an iteration. The loop keeps a sleep exact only if it is below a millisecond.
+    const int64_t until_due = next_ < end_ && open_ < options_.in_flight ? due(next_) - now : io::kMillisecond;
+    loop.run_turn(next_ == before ? std::min(until_due, io::kMillisecond) : 0);
   }
 
   void on_result(int64_t put, const Status& status) {

@@ -393,7 +393,7 @@ const Flag kFlags[] = {
     {"Fairlead", "fairlead-log-segment", Kind::kBytes, field<&Options::fairlead_log_segment_bytes>,
      "Maximum size of a Raft log segment. Segment size grows with the write load.", "e2e/interop/settings/flags_test.sh: fairlead-log-segment"},
     {"Fairlead", "fairlead-commit-interval", Kind::kDurationMs, field<&Options::fairlead_commit_interval_ms>,
-     "Time for which concurrent writes are collected into one Raft log write, to save CPU and syncs (at most 50ms; 0 to disable).",
+     "Longest time for which concurrent writes wait to share one Raft log write when a CPU or disk is busy (at most 50ms; 0 to disable).",
      "server/node/group_commit_test.cc: IndependentWritersShareOneSyncPerInterval"},
     {"Fairlead", "fairlead-detect-lost-leader", Kind::kBool, field<&Options::fairlead_detect_lost_leader>,
      "Hold an early election if the leader's machine acknowledges no data for two heartbeat intervals.",

@@ -104,7 +104,7 @@ void Proposals::submit() {
     for (uint64_t id : dropped) fail(id, err_leader_changed());
     if (queue_.empty() || replica_.raft->leader().value == 0 || replica_.now() < forward_at_) return;
   }
-  if (group_commit_.should_wait()) return;
+  if (group_commit_.should_wait(saturating_sub(pending_.size(), queue_.size()))) return;
   // Use half of the leader's limit for uncommitted data, so that smaller batches cannot starve this one.
   const size_t batch_bytes_max = MemoryPlan{replica_.config.memory_bytes}.share(64, kProposeBatchBytesMax);
   std::vector<Bytes> data;
@@ -128,6 +128,7 @@ void Proposals::submit() {
     forwarded_[*id].assign(queue_.begin(), end);
   }
   replica_.marks.proposed(last, replica_.now());
+  group_commit_.on_submitted(last);
   queue_.erase(queue_.begin(), end);
   if (!queue_.empty()) replica_.schedule_iteration();
 }
@@ -172,6 +173,7 @@ void Proposals::on_forwarded(const raft::ProposeReply& reply) {
 void Proposals::on_applied(const state::Effects& effects, io::Nanos batch_began) {
   if (effects.envelope.proposer != replica_.id()) return;
   const uint64_t id = effects.envelope.request;
+  group_commit_.on_applied(id);
   // The outcome is unknown: the entry was committed too late, or its first copy was part of a snapshot.
   if (effects.repeated) return fail(id, err_timeout());
   auto it = pending_.find(id);

@@ -1,6 +1,7 @@
 #include "server/io/real/loop.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <sys/epoll.h>
@@ -178,20 +179,24 @@ void RealLoop::run_turn(Nanos sleep_max) {
   stats_.longest_turn = std::max(stats_.longest_turn, length);
 }
 
-int RealLoop::sleep_ms(Nanos sleep_max) const {
+Nanos RealLoop::sleep_time(Nanos sleep_max) const {
   if (!local_posts_.empty() || !after_turn_.empty() || stop_.load(std::memory_order_acquire)) return 0;
-  Nanos sleep = std::max<Nanos>(0, sleep_max);  // a caller's end may be over by now; below zero is for ever
-  if (!timers_.empty()) {
-    sleep = std::min(sleep, std::max<Nanos>(0, timers_.begin()->first.first - now_precise()));
-  }
-  if (sleep == INT64_MAX) return -1;
-  // Rounded up: a timer must not find itself a fraction too early and spin.
-  return static_cast<int>(std::min<Nanos>((sleep + kMillisecond - 1) / kMillisecond, 3600 * 1000));
+  if (!timers_.empty()) sleep_max = std::min(sleep_max, timers_.begin()->first.first - now_precise());
+  return std::clamp<Nanos>(sleep_max, 0, 3600 * kSecond);
 }
 
 void RealLoop::wait_and_dispatch(Nanos sleep_max) {
+  Nanos sleep = sleep_time(sleep_max);
+  // epoll_wait counts in milliseconds. epoll_pwait2 would save a call, but older system call filters do not allow it.
+  if (sleep > 0 && sleep < kMillisecond) {
+    pollfd ready{.fd = epoll_, .events = POLLIN, .revents = 0};
+    const timespec timeout{.tv_sec = 0, .tv_nsec = std::exchange(sleep, 0)};
+    ppoll(&ready, 1, &timeout, nullptr);
+  }
+  // The time is rounded up, so that the loop does not wake up just before a timer is due.
+  const auto sleep_ms = static_cast<int>((sleep + kMillisecond - 1) / kMillisecond);
   std::array<epoll_event, kEventsPerTurnMax> events;
-  int n = epoll_wait(epoll_, events.data(), kEventsPerTurnMax, sleep_ms(sleep_max));
+  int n = epoll_wait(epoll_, events.data(), kEventsPerTurnMax, sleep_ms);
   now_ = now_precise();
   for (int i = 0; i < n; ++i) {
     uint64_t handle = events[static_cast<size_t>(i)].data.u64;

@@ -83,7 +83,7 @@ class RealLoop final : public Loop {
   class Waker;
   class Signals;
 
-  int sleep_ms(Nanos sleep_max) const;
+  Nanos sleep_time(Nanos sleep_max) const;
   void wait_and_dispatch(Nanos sleep_max);
   void run_timers();
   void run_posted();
