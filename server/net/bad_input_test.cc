@@ -269,6 +269,29 @@ TEST_F(BadInput, HeaderBlockWithoutEnd) {
   others_are_served();
 }
 
+TEST_F(BadInput, TrailersAnnounceASmallerHeaderTable) {
+  const auto setting = [](char id, uint32_t value) { return frame(kSettings, 0, 0, std::string{'\0', id} + number(value)); };
+  constexpr char kHeaderTableSize = 1, kInitialWindowSize = 4, kTableSizeZero = 0x20;
+  const std::string plain_trailers = hpack({{"grpc-status", "0"}});
+  start();
+  RawPeer peer(dial());
+  peer.send(kHello + whole_call(1, "/t.S/Echo"));
+  loop.settle();
+  EXPECT_TRUE(peer.received.ends_with(frame(kData, 0, 1, message("x")) +
+                                      frame(kHeaders, kEndStream | kEndHeaders, 1, plain_trailers)));
+
+  // The table shrinks between the headers and the trailers of a response.
+  peer.send(setting(kInitialWindowSize, 0) + whole_call(3, "/t.S/Echo"));
+  loop.settle();
+  peer.send(setting(kHeaderTableSize, 0) + setting(kInitialWindowSize, 100));
+  loop.settle();
+  const std::string data = frame(kData, 0, 3, message("x"));
+  const size_t at = peer.received.find(data);
+  ASSERT_NE(at, std::string::npos);
+  EXPECT_EQ(peer.received.at(at + data.size() + frame(kHeaders, 0, 3, "").size()), kTableSizeZero);
+  EXPECT_EQ(server->stats().calls_open, 0u);
+}
+
 TEST_F(BadInput, PingsTooOften) {
   start();
   RawPeer peer(dial());

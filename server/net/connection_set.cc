@@ -52,12 +52,14 @@ void ConnectionSet::destroy_closed() {
   core_.graveyard.clear();
 }
 
-// The first iteration after the interval sweeps. So the sweep shares the wakeup of a Raft tick, where there is one.
+// The first iteration near the end of the interval sweeps, so that the sweep shares the wakeup of a Raft tick. That tick
+// is as likely to come just before the end as just after it.
 void ConnectionSet::schedule_sweep() {
   constexpr io::Nanos kSlack = kSweepInterval / 8;
   if (sweep_timer_ || open_.empty()) return;
-  sweep_due_ = core_.loop.now() + kSweepInterval;
-  sweep_timer_ = core_.loop.add_timer(sweep_due_ + kSlack, [this] { sweep(); });
+  const io::Nanos end = core_.loop.now() + kSweepInterval;
+  sweep_due_ = end - kSlack / 8;
+  sweep_timer_ = core_.loop.add_timer(end + kSlack, [this] { sweep(); });
 }
 
 void ConnectionSet::sweep() {

@@ -560,10 +560,11 @@ void GrpcCall::submit_trailers() {
   (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, details.empty() ? 2 : 3);
 }
 
-// The trailers end the stream, not the last DATA frame.
+// The trailers end the stream, not the last DATA frame. The session writes those of a success itself, together with that
+// frame, and nghttp2 then takes the frame for the end of the stream.
 ssize_t GrpcCall::read_data(size_t length, uint32_t* flags) {
   ssize_t n = H2Stream::read_data(length, flags);
-  if (*flags & NGHTTP2_DATA_FLAG_EOF) {
+  if ((*flags & NGHTTP2_DATA_FLAG_EOF) && (n == 0 || !status_.is_ok() || !session_->may_write_trailers())) {
     *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
     submit_trailers();
   }

@@ -22,6 +22,19 @@ constexpr size_t kStreamsMaxOffset = 9 + 2;  // behind the head of the first fra
 constexpr uint8_t kOurPing[8] = {'f', 'a', 'i', 'r', 'l', 'e', 'a', 'd'};
 constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
 
+constexpr size_t kFrameHeadBytes = 9, kFlagsOffset = 4, kStreamIdOffset = 5;
+
+// Writes the HEADERS frame that ends a successful call, which costs far less than a frame from nghttp2. The field is a
+// literal without indexing (RFC 7541, 6.2.2), so the HPACK tables of both sides stay as they are.
+void append_ok_trailers(OutQueue& out, const uint8_t* stream_id) {
+  constexpr std::string_view kField("\000\013grpc-status\0010", 15);  // A type, and a length before the name and the value.
+  char frame[kFrameHeadBytes + kField.size()] = {0, 0, kField.size(), NGHTTP2_HEADERS,
+                                                 NGHTTP2_FLAG_END_STREAM | NGHTTP2_FLAG_END_HEADERS};
+  std::memcpy(frame + kStreamIdOffset, stream_id, kFrameHeadBytes - kStreamIdOffset);
+  kField.copy(frame + kFrameHeadBytes, kField.size());
+  out.append(std::string_view(frame, sizeof frame));
+}
+
 Status bad_http2(int error) { return Status(Code::kInternal, std::string("HTTP/2: ") + nghttp2_strerror(error)); }
 
 // Runs the action on the stream as what it is.
@@ -86,6 +99,9 @@ struct H2Callbacks {
       case NGHTTP2_DATA:
         if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s, s.stream_of(frame->hd.stream_id));
         break;
+      case NGHTTP2_SETTINGS:
+        s.settings_changed_ = true;
+        break;
       case NGHTTP2_PING:
         s.on_ping(*frame);
         break;
@@ -113,6 +129,7 @@ struct H2Callbacks {
 
   static int frame_send(nghttp2_session* h2, const nghttp2_frame* frame, void* user) {
     H2Session& s = self(user);
+    if (frame->hd.type == NGHTTP2_HEADERS) s.settings_changed_ = false;
     if (frame->hd.type == NGHTTP2_GOAWAY) {
       s.goaway_sent_ = true;
     } else if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
@@ -128,7 +145,6 @@ struct H2Callbacks {
 
   static int send_data(nghttp2_session*, nghttp2_frame*, const uint8_t* head, size_t length,
                        nghttp2_data_source* source, void* user) {
-    constexpr size_t kFrameHeadBytes = 9;
     H2Session& s = self(user);
     CHECK(s.filling_, "an HTTP/2 DATA frame was sent outside of H2Session::fill()");
     if (s.filling_->size() >= kFillBytes) {
@@ -136,8 +152,13 @@ struct H2Callbacks {
       return NGHTTP2_ERR_WOULDBLOCK;
     }
     auto& stream = *static_cast<H2Stream*>(source->ptr);
-    s.filling_->append(std::string_view(reinterpret_cast<const char*>(head), kFrameHeadBytes));
+    const bool ends_call = !stream.is_http_request() && (head[kFlagsOffset] & NGHTTP2_FLAG_END_STREAM);
+    char frame_head[kFrameHeadBytes];
+    std::memcpy(frame_head, head, kFrameHeadBytes);
+    if (ends_call) frame_head[kFlagsOffset] = NGHTTP2_FLAG_NONE;
+    s.filling_->append(std::string_view(frame_head, kFrameHeadBytes));
     stream.out.move_to(*s.filling_, length);
+    if (ends_call) append_ok_trailers(*s.filling_, head + kStreamIdOffset);
     visit(stream, [length](auto& it) { it.on_sent(length); });
     s.last_taken_ = s.core_.loop.now();
     return 0;

@@ -73,6 +73,8 @@ class H2Session final : public Session {
       send_in_order(stream);
   }
   void on_data_sent() { ping_strikes_reset_ = may_measure_bandwidth_ = true; }
+  // New settings may shrink the HPACK table. The next header block must then say so, which only nghttp2 can do.
+  bool may_write_trailers() const { return !settings_changed_; }
   void go_away(uint32_t error, std::string_view text);  // and close
 
  private:
@@ -120,6 +122,7 @@ class H2Session final : public Session {
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool draining_ = false, final_goaway_ = false, closing_ = false, goaway_sent_ = false;
   bool settings_said_ = false;
+  bool settings_changed_ = false;  // The client has sent SETTINGS since the last header block of ours.
 };
 
 }  // namespace fairlead::net
