@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
+#include <type_traits>
+#include <variant>
+#include <vector>
 
 #include "base/proto_message.h"
 #include "base/text.h"
@@ -37,10 +40,58 @@ struct Requester {
   }
 };
 
+bool is_empty_range(std::string_view key, std::string_view range_end) {
+  return !range_end.empty() && range_end != std::string_view("\0", 1) && range_end <= key;
+}
+
+// Without a key, every number counts as 0 and no comparison of values holds.
+bool holds_without_keys(const mvcc::Compare& compare) {
+  if (compare.target == mvcc::CompareTarget::kValue) return false;
+  switch (compare.result) {
+    case mvcc::CompareResult::kEqual:
+      return compare.number == 0;
+    case mvcc::CompareResult::kNotEqual:
+      return compare.number != 0;
+    case mvcc::CompareResult::kGreater:
+      return compare.number < 0;
+    case mvcc::CompareResult::kLess:
+      return compare.number > 0;
+  }
+  return true;
+}
+
+// Some members have applied an entry as etcd, and others apply it as Fairlead. This rewrites the operations for which
+// the two would decide differently whether the transaction is applied:
+//  - For an empty range, etcd needs only a permission for its first key.
+//  - etcd rejects the revision -1 once there has been a compaction, and lower ones always.
+void keep_outcome_of_etcd(mvcc::TxnRequest& txn) {
+  for (mvcc::Compare& compare : txn.compares) {
+    if (!is_empty_range(compare.key, compare.range_end)) continue;
+    const auto result = holds_without_keys(compare) ? mvcc::CompareResult::kGreater : mvcc::CompareResult::kLess;
+    compare = {result, mvcc::CompareTarget::kVersion, compare.key, "", -1, ""};
+  }
+  for (std::vector<mvcc::RequestOp>* branch : {&txn.success, &txn.failure}) {
+    for (mvcc::RequestOp& op : *branch) {
+      if (auto* nested = std::get_if<mvcc::TxnRequest>(&op.op)) {
+        keep_outcome_of_etcd(*nested);
+      } else if (auto* range = std::get_if<mvcc::RangeRequest>(&op.op)) {
+        if (is_empty_range(range->key, range->range_end)) range->range_end = "";
+        if (range->revision < 0) range->revision = range->revision == -1 ? 1 : INT64_MAX;
+      } else if (const auto* deletion = std::get_if<mvcc::DeleteRangeRequest>(&op.op);
+                 deletion != nullptr && is_empty_range(deletion->key, deletion->range_end)) {
+        mvcc::TxnRequest unused;  // Permissions are also checked for the branch that does not run.
+        unused.failure.push_back({mvcc::DeleteRangeRequest{deletion->key, "", deletion->prev_kv}});
+        op.op = std::move(unused);
+      }
+    }
+  }
+}
+
 template <typename Request>
 Result<std::string> command_of(std::string_view message) {
   Request request;
   RETURN_IF_ERROR(mvcc::decode(message, request));
+  if constexpr (std::is_same_v<Request, mvcc::TxnRequest>) keep_outcome_of_etcd(request);
   return mvcc::encode_command(std::move(request));
 }
 

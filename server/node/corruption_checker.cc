@@ -15,6 +15,9 @@ namespace {
 constexpr int64_t kPausePerHash = 200;  // pause as a multiple of the last check's duration: 0.5% of a core
 constexpr io::Nanos kHashTimeout = 600 * io::kSecond;  // hashing a large store is slow
 
+// A standby's revision can go back, when it is seeded again.
+bool is_standby(const Replica& replica) { return replica.state().replication().role == state::ClusterRole::kStandby; }
+
 std::string encode_hash(const HashReply& reply) {
   std::string out;
   put_fixed(out, reply.kv.hash);
@@ -59,13 +62,21 @@ void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payl
   auto revision = in.fixed<int64_t>();
   if (!in.ok()) return;
   if (!hasher_.comparable()) return peer_calls_.reply(call, unavailable("the standby is catching up"), {});
-  hasher_.hash_kv(PLANTED(kHashOfOtherRevision) ? 0 : revision,
-                  [this, call](const Status& status, const HashReply& reply) {
-                    peer_calls_.reply(call, status, status.is_ok() ? encode_hash(reply) : std::string());
-                  });
+  const auto send_hash = [this, call](int64_t at) {
+    hasher_.hash_kv(PLANTED(kHashOfOtherRevision) ? 0 : at, [this, call](const Status& status, const HashReply& reply) {
+      peer_calls_.reply(call, status, status.is_ok() ? encode_hash(reply) : std::string());
+    });
+  };
+  if (revision <= replica_.keyspace().revision() || call.from != replica_.raft->leader()) return send_hash(revision);
+  // After the barrier, this member has applied all that the leader had. If it still lacks the revision, it has lost
+  // writes, which the hash of its own revision shows.
+  barrier_.wait([this, send_hash, revision](const Status& status) {
+    const bool lacks_writes = status.is_ok() && revision > replica_.keyspace().revision() && !is_standby(replica_);
+    send_hash(lacks_writes ? 0 : revision);
+  });
 }
 
-// Compares at the leader's current revision. A follower that has not reached it is skipped until a later check.
+// Compares at the leader's current revision. A follower that cannot reach it in time is skipped until a later check.
 void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
   if (!replica_.raft->is_leader()) return on_finished();
   if (!hasher_.comparable()) return on_finished();
@@ -257,10 +268,18 @@ void CorruptionChecker::raise_for_minority(const Groups& groups, size_t members)
 // leader therefore compares after a read barrier, when it has applied everything that the responses reflect.
 void CorruptionChecker::compare_compactions(std::vector<PeerHash> peers, std::function<void()> on_finished) {
   barrier_.wait([this, peers = std::move(peers), on_finished = std::move(on_finished)](const Status& status) {
-    for (const PeerHash& p : peers)
-      if (status.is_ok() && p.status.is_ok() && replica_.raft->is_leader() &&
-          p.reply.kv.compact_revision > replica_.keyspace().compact_revision())
-        raise_corrupt(p.id);
+    if (!status.is_ok() || !replica_.raft->is_leader()) return on_finished();
+    const int64_t revision = replica_.keyspace().revision();
+    Groups groups{{static_cast<uint64_t>(revision), {replica_.id()}}};
+    for (const PeerHash& p : peers) {
+      if (!p.status.is_ok()) continue;
+      if (p.reply.kv.compact_revision > replica_.keyspace().compact_revision()) raise_corrupt(p.id);
+      groups[static_cast<uint64_t>(std::max(revision, p.reply.revision))].push_back(p.id);
+    }
+    if (groups.size() > 1 && !is_standby(replica_)) {
+      replica_.logger().error("found a member with a higher revision than the leader's", {{"revision", revision}});
+      raise_for_minority(groups, peers.size() + 1);
+    }
     on_finished();
   });
 }
