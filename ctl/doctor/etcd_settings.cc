@@ -79,6 +79,12 @@ class SettingsCheck {
     if (options.force_new_cluster)
       add(Level::kFail, "--force-new-cluster is set, so this member would remove all others when it starts",
           "remove the flag before the migration");
+    if (const std::string type = options.auth_token.substr(0, options.auth_token.find(','));
+        type != "simple" && type != "jwt")
+      refuse(invalid_argument("--auth-token must start with simple or jwt"));
+    if (options.proxy != "off")
+      add(Level::kFail, "proxy is set, which etcd 3.6 and later ignore, but Fairlead would not run as a member",
+          "remove --proxy or ETCD_PROXY");
     if (variables.contains("ETCD_ROOT_PASSWORD") || variables.contains("ETCD_ROOT_PASSWORD_FILE"))
       add(Level::kWarn, "only the image fairlead-bitnami applies ETCD_ROOT_PASSWORD", "use that image");
     if (!options.given.contains("data-dir"))

@@ -117,6 +117,12 @@ def test_check_migration_reports_refused_settings(work):
     assert "must follow --" in cluster.ctl("check", "migration", "etcd", code=None).stderr
 
 
+@pytest.mark.parametrize("variable", ["ETCD_MAX_REQUEST_BYTES=209715200", "ETCD_AUTH_TOKEN=other", "ETCD_PROXY=on"])
+def test_check_migration_reports_values_that_stop_a_member(work, variable):
+    (work / "etcd.env").write_text(f"{variable}\n")
+    assert any(line.startswith("fail settings") for line in findings(etcd_cluster(work, 1), "--env-file", work / "etcd.env", code=1))
+
+
 def test_check_migration_credits_a_file_only_to_its_member(work):
     cluster = etcd_cluster(work, 3)
     (work / "etcd.env").write_text("ETCD_NAME=m1\n")

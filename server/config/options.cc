@@ -287,6 +287,8 @@ Status complete_options(Options& o) {
     return failed_precondition("unrecognized log level: \"" + o.log_level + "\" (--log-level)");
   RETURN_IF_ERROR(check_log_flags(o));
   if (o.logger != "zap") return failed_precondition("unknown logger option \"" + o.logger + "\" (--logger: zap)");
+  if (o.max_request_bytes < 0 || o.max_request_bytes > kRequestBytesMax)
+    return invalid_argument("--max-request-bytes must be from 0 to " + std::to_string(kRequestBytesMax));
   if (o.fairlead_snapshot_rate_bytes < (1 << 20))
     return invalid_argument("--fairlead-snapshot-rate must be at least 1MiB (bytes per second)");
   if (o.fairlead_scrub_rate_bytes < (1 << 20))

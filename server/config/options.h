@@ -171,6 +171,8 @@ using Environment = std::function<std::optional<std::string>(const std::string& 
 // args without the program's name.
 Result<Options> parse_options(const std::vector<std::string>& args, const Environment& environment);
 
+constexpr int64_t kRequestBytesMax = 100 << 20;  // the highest --max-request-bytes
+
 // Checks what no single flag can: URL lists, intervals that do not fit together, a member missing in initial-cluster.
 // Fills in the defaults that depend on others (data_dir, initial_cluster).
 Status complete_options(Options& options);

@@ -17,7 +17,6 @@
 namespace fairlead::server {
 namespace {
 
-constexpr int64_t kRequestBytesMax = 100 << 20;
 static_assert(kRequestBytesMax < peer::kBodyBytesMax, "a client request must fit in a peer message");
 constexpr uint64_t kFloorShare = 8;  // The free space threshold for NOSPACE is at most 1/8 of the disk.
 constexpr size_t kPublicRequestBytesMax = 16 << 10;
@@ -148,8 +147,6 @@ Result<node::Config> node_config(const Options& o) {
   c.v2_quota_bytes = static_cast<uint64_t>(o.fairlead_v2_quota_bytes);
   c.auto_disarm_delay = o.fairlead_auto_disarm_delay_ms * io::kMillisecond;
   c.txn_ops_max = static_cast<size_t>(o.max_txn_ops);
-  if (o.max_request_bytes < 0 || o.max_request_bytes > kRequestBytesMax)
-    return invalid_argument("--max-request-bytes must be from 0 to " + std::to_string(kRequestBytesMax));
   c.request_bytes_max = static_cast<size_t>(o.max_request_bytes);
   c.slow_apply = o.warning_apply_duration_ms * io::kMillisecond;
   c.watch_progress_interval = o.watch_progress_notify_interval_ms * io::kMillisecond;
