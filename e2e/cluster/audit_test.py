@@ -181,7 +181,9 @@ def test_lost_lines_are_counted_after_the_lock_file_was_deleted(work):
 def test_strict_mode_rejects_writes_while_the_log_fails(work, strict):
     member = start(work, f"--fairlead-audit-log-strict={strict}")[0]
     lease = member.call("lease/grant", {"TTL": 600})["ID"]
-    shutil.rmtree(log_of(member).parent)
+    wait_for("the line of the lease", lambda: log_of(member).stat().st_size > 0)
+    log_of(member).unlink()
+    log_of(member).mkdir()
     with contextlib.suppress(CallError):
         member.put("first", "1")
     member.wait_for_log("cannot write the audit log")
@@ -192,7 +194,7 @@ def test_strict_mode_rejects_writes_while_the_log_fails(work, strict):
     assert "the audit log cannot be written" in member.ctl("doctor", "--sample=0s", code=None).stdout
     assert "the audit log cannot be written" in member.ctl("status", code=1).stdout
 
-    log_of(member).parent.mkdir()
+    shutil.rmtree(log_of(member).parent)  # The member creates the directory again.
     revision = int(wait_for("a write", lambda: member.put("last", "1"))["header"]["revision"])
     assert [line["revision"] for line in lines_of(member) if "changed" in line] == list(range(2, revision + 1))
 
@@ -265,3 +267,18 @@ def test_history_does_not_blame_a_write_that_a_restore_discarded(work):
     fairleadctl("snapshot", "restore", work / "snapshot.db", f"--data-dir={member.data}", f"--name={member.name}", *urls)
     member.start("--fairlead-audit-log-events=admin").put("key", "not logged")
     assert [(entry["revision"], "time" in entry) for entry in history(member.restart(), "key")] == [(3, False), (2, True)]
+
+
+def test_history_prefers_the_newest_line_of_all_members(work):
+    cluster = start(work, size=3)
+    cluster.stop()
+    for member in cluster:
+        shutil.copytree(member.data, f"{member.data}.copy")
+    cluster.start()[0].put("discarded", "")
+    cluster.stop()
+    for member in cluster:
+        shutil.rmtree(member.data)
+        shutil.move(f"{member.data}.copy", member.data)
+    cluster.start()[1].call("kv/txn", {"success": [{"request_put": {"key": b64("key")}}]})
+    for member in cluster:
+        assert [entry["operation"] for entry in history(member, "key")] == ["KV/Txn"]

@@ -11,9 +11,15 @@ constexpr size_t kBatchBytes = 512 << 10;  // This much is written without delay
 
 std::string lock_path(const Files& files) { return files.path + ".lock"; }
 
-// A command such as `mv audit.log* elsewhere` also takes the lock file, which the next process needs for its count.
+Status make_directory(const Files& files) {
+  const size_t slash = files.path.rfind('/');
+  return slash == std::string::npos || slash == 0 ? Status() : files.disk->make_dirs(files.path.substr(0, slash));
+}
+
+// Other programs may remove the lock file, which the next process needs for its count, or the whole directory.
 void restore_lock(const Files& files, std::shared_ptr<io::File>& lock) {
   if (files.disk->exists(lock_path(files))) return;
+  if (!make_directory(files).is_ok()) return;
   if (Result<std::unique_ptr<io::File>> again = files.disk->lock(lock_path(files)); again.is_ok())
     lock = *std::move(again);
 }
@@ -29,8 +35,7 @@ Log::Log(const io::World& world, io::Workers& workers, Options options)
 Status Log::open() {
   io::Disk& disk = *world_.disk;
   const std::string& path = options_.path;
-  if (const size_t slash = path.rfind('/'); slash != std::string::npos && slash > 0)
-    RETURN_IF_ERROR(disk.make_dirs(path.substr(0, slash)));
+  RETURN_IF_ERROR(make_directory(files_));
   if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/"))
     return invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
   RETURN_IF_ERROR(disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate).status());

@@ -93,15 +93,18 @@ void AuthorsService::add_response(Query& query, MemberId member, const AuthorsRe
   for (const std::string& text : response.problems())
     all.add_problems((name.empty() || !is_utf8(name) ? hex(member.value) : name) + ": " + text);
   for (const AuthorsResponse::Author& author : response.authors()) {
-    AuthorsResponse::Author& added = *all.add_authors() = author;
+    // Members that were started on older copies of their data create revisions again, so the newest line wins.
+    auto& authors = *all.mutable_authors();
+    const auto known = std::find_if(authors.begin(), authors.end(),
+                                    [&](const auto& other) { return other.revision() == author.revision(); });
+    if (known != authors.end() && known->time() >= author.time()) continue;
+    AuthorsResponse::Author& added = (known != authors.end() ? *known : *authors.Add()) = author;
     if (query.is_admin) continue;
     added.clear_user();
     added.clear_address();
   }
-  const bool found_all = query.revisions > 0 && all.authors_size() >= query.revisions;
-  if (found_all) all.clear_problems();
-  if (!found_all && !query.awaited.empty()) return;
-  query.awaited.clear();
+  if (!query.awaited.empty()) return;
+  if (query.revisions > 0 && all.authors_size() >= query.revisions) all.clear_problems();
   query.call->reply(proto::serialize(all));
 }
 
