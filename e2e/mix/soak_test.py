@@ -83,7 +83,7 @@ def test_nothing_is_lost_and_usage_levels_off(work, pki, short):
             lambda: crash_leader(primary),
             lambda: pause(primary.leader()),
             lambda: crash_leader(standby),
-            lambda: primary[2].restart(),
+            primary[2].restart,
             lambda: pause(replicator, archiver),
             lambda: pause(*primary.followers()),
             lambda: crash(primary[1]),

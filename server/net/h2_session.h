@@ -122,7 +122,7 @@ class H2Session final : public Session {
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool draining_ = false, final_goaway_ = false, closing_ = false, goaway_sent_ = false;
   bool settings_said_ = false;
-  bool settings_changed_ = false;  // The client has sent SETTINGS since the last header block of ours.
+  bool settings_changed_ = false;  // The client has sent SETTINGS since this side last sent headers.
 };
 
 }  // namespace fairlead::net
