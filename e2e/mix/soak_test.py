@@ -114,9 +114,14 @@ def test_nothing_is_lost_and_usage_levels_off(work, pki, short):
     fairleadctl("snapshot", "restore", archive, f"--data-dir={restored.data}", f"--to-rev={revision}", timeout=600)
     assert contents(restored.start(), 0) == expected
 
+    def median(quarter, process, resource):
+        return statistics.median_high(sample[process][resource] for sample in quarters[quarter])
+
     grown = []
     for process, (resource, slack) in itertools.product(directories, GROWTH_MAX.items()):
-        earlier, later = (statistics.median_high(sample[process][resource] for sample in quarters[i]) for i in (1, 3))
+        # A member's caches are empty after a restart, so it is compared with the highest member of its cluster.
+        peers = next((cluster.members for cluster in (primary, standby) if process in cluster.members), [process])
+        earlier, later = max(median(1, peer, resource) for peer in peers), median(3, process, resource)
         print(f"{process.name}, {resource}: {earlier:,} in the second quarter, {later:,} in the last")
         if later > 1.1 * earlier + slack:
             grown.append(f"{process.name}, {resource}")
