@@ -82,7 +82,7 @@ verb_bench() {
   fi
   case " $* " in *" -h "* | *" --help "*)
     case $1 in
-      archive | everyday | replication | sharing | swap) exec python3 -B "$root/bench/features/$1.py" --help ;;
+      archive | elections | everyday | replication | sharing | swap) exec python3 -B "$root/bench/features/$1.py" --help ;;
       kubernetes | zookeeper) exec python3 -B "$root/bench/$1/$1.py" --help ;;
     esac
     exec "$root/bench/run" --help
@@ -107,6 +107,12 @@ verb_bench() {
     go_programs etcd
     say "Sharing a member"
     ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/sharing.py" "${@:2}"
+  fi
+  if [ "${1:-}" = elections ]; then
+    bench_baseline "$@"
+    bench_programs fairlead-bench
+    say "Elections under difficult conditions"
+    exec python3 -B "$root/bench/features/elections.py" "${@:2}"
   fi
   if [ "${1:-}" = everyday ]; then
     bench_baseline "$@"

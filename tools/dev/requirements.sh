@@ -40,6 +40,7 @@ requirements_of() {
     'bench console '*) echo @browser ;;
     'bench '*'-h '* | 'bench '*'--help '*) echo python3 ;;
     'bench backup '*) echo @build zstd ;;
+    'bench elections '*) echo +root +clone @e2e e2fsprogs ;;
     'bench zookeeper '*) echo @build zookeeper ;;
     'bench '*--baseline* | 'bench '*--release*) echo @e2e nftables +clone ;;
     'bench '*) echo @e2e nftables ;;
