@@ -7,7 +7,6 @@
 #include <random>
 
 #include "server/net/client.h"
-#include "server/net/h2_memory.h"
 #include "server/net/server.h"
 #include "server/net/test_frames.h"
 #include "server/net/test_world.h"
@@ -210,7 +209,6 @@ TEST_F(BadInput, NotGrpc) {
             frame(kHeaders, kEndHeaders | kEndStream, 1,
                   hpack({{":method", "GET"}, {":scheme", "http"}, {":path", "/health"}, {":authority", "x"}})));
   loop.settle();
-  // The answer's fields travel Huffman-coded.
   EXPECT_GT(peer.received.size(), 60u);
   EXPECT_EQ(goaway_code(peer.received), -1);
   EXPECT_EQ(echoes, 0);
@@ -227,8 +225,7 @@ TEST_F(BadInput, WrongMessageFraming) {
     loop.settle();
     return received;
   };
-  // grpc-status and its message travel Huffman-coded; what matters is that there is an answer and
-  // no call of the method.
+  // What matters is that there is an answer and no call of the method.
   std::string compressed = message("x");
   compressed[0] = 1;
   EXPECT_GT(status_after(compressed, kEndStream).size(), 60u);
@@ -602,7 +599,7 @@ TEST_F(BadInput, IdleConnectionsAreCheap) {
 #else
     struct mallinfo info = mallinfo();
 #endif
-    return info.uordblks + info.hblkhd - std::min<size_t>(info.uordblks + info.hblkhd, h2_slab_bytes());
+    return info.uordblks + info.hblkhd;
   };
   auto talk = [&] {
     peers.push_back(std::make_unique<RawPeer>(dial()));
@@ -621,8 +618,7 @@ TEST_F(BadInput, IdleConnectionsAreCheap) {
   size_t each = (used() - before) / (kConnections / 10);
   RecordProperty("bytes_each", static_cast<int>(each));
   std::printf("an idle connection holds %zu bytes, the test's own pipe included\n", each);
-  constexpr size_t kFrameBufferPage = 4096;  // of h2_memory's slot; not malloc's to count
-  EXPECT_LE(each + kFrameBufferPage, kBytesMax);
+  EXPECT_LE(each, kBytesMax);
   others_are_served();
 }
 

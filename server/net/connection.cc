@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/net/h2_frame.h"
 #include "server/net/reactor.h"
 #include "server/net/stream_relay.h"
 #include "server/tls/stream.h"
@@ -10,7 +11,6 @@ namespace fairlead::net {
 
 namespace {
 
-constexpr std::string_view kHttp2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr char kTlsHandshakeByte = 0x16;
 constexpr size_t kHttp2PrefixBytes = 4;  // "PRI " is no HTTP/1.1 method
 
@@ -138,7 +138,7 @@ void Connection::sniff() {
     ++core_.stats.connections_dropped;
     return abort(unavailable("received a TLS handshake on a plaintext port"));
   }
-  if (may_become(first_, kHttp2Preface)) {
+  if (may_become(first_, h2::kClientPreface)) {
     if (first_.size() < kHttp2PrefixBytes) return;
     if (!core_.reactors.empty() && io::detach(*stream_)) return move_to_reactor();
     session_ = make_h2_session(core_, *this);

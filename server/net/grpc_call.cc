@@ -14,20 +14,14 @@ namespace fairlead::net {
 namespace {
 
 constexpr size_t kHeaderOverheadBytes = 32;  // RFC 9113, 6.5.2
-constexpr size_t kHeadersKept = 16;          // capacity a pooled call keeps
+constexpr size_t kStatusMessageBytesMax = 16 * 1024;
 constexpr size_t kPackOnLoopMax = 64 * 1024;  // a millisecond
 
-// Field of a constant name and value that outlive the session.
-nghttp2_nv constant(std::string_view name, std::string_view value) {
-  return {reinterpret_cast<uint8_t*>(const_cast<char*>(name.data())),
-          reinterpret_cast<uint8_t*>(const_cast<char*>(value.data())), name.size(), value.size(),
-          NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
-}
-nghttp2_nv copied(std::string_view name, std::string_view value) {
-  nghttp2_nv field = constant(name, value);
-  field.flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
-  return field;
-}
+// The usual header blocks, encoded with HPACK. The first bytes are ":status: 200" and the name "content-type" from the
+// static table. Each literal follows its length.
+using namespace std::string_view_literals;
+constexpr std::string_view kHeadBlock = "\210\017\020\020application/grpc"sv;
+constexpr std::string_view kOkTrailersBlock = "\000\013grpc-status\0010"sv;
 
 constexpr std::string_view kCodes[] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
                                        "9", "10", "11", "12", "13", "14", "15", "16"};
@@ -51,14 +45,15 @@ CallObserver* GrpcCall::observer() const { return session_->connection().router(
 // --- life
 // --------------------------------------------------------------------------------------------------------
 
-void GrpcCall::attach(H2Session& session, int32_t stream_id) {
+void GrpcCall::attach(H2Session& session, uint32_t stream_id) {
   session_ = &session;
-  stream_id_ = stream_id;
+  begin_stream(stream_id);
   self_ = CallRef(this);
 }
 
 void GrpcCall::detach() {
   if (!done_) cancel(Status(Code::kCancelled, "context canceled"), false);
+  h2::Output::remove(*this);
   session_->queued(-static_cast<ptrdiff_t>(out.bytes() + std::exchange(compressing_bytes_, 0)), unary());
   out.clear();
   size_t before = held_bytes();
@@ -74,18 +69,16 @@ void GrpcCall::detach() {
 void GrpcCall::release() {
   CHECK(!session_, "RPC destroyed while attached to its connection");
   CallPool* mine = pool;
-  if (headers_.capacity() > kHeadersKept) headers_ = {};
+  if (!block_.empty()) std::string().swap(block_);
   route_ = nullptr;
   status_ = Status();
   error_metadata_.clear();
   drain_mark_ = kDrainMarkDefaultBytes;
   header_bytes_ = 0;
   began_ = -1;
-  stream_id_ = 0;
   DeadlineEntry::deadline = 0;
-  done_ = finished_ = head_sent_ = deferred_ = paused_ = delivering_ = half_closed_ = false;
-  half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ =
-      drain_callback_pending_ = false;
+  done_ = finished_ = head_sent_ = paused_ = delivering_ = half_closed_ = false;
+  half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = drain_callback_pending_ = false;
   gzip_ = unknown_encoding_ = false;
   started_ = observed_ = ranked_large_ = false;
   note() = {};
@@ -107,14 +100,14 @@ void GrpcCall::end(const Status& status) {
   }
   if (began_ >= 0) count_handling_time(route_->stats, session_->core().loop.now_precise() - began_);
   session_->core().deadlines.remove(*this);
-  if (!relayed.relay) release_headers();
+  if (!relayed.relay) headers_.clear();
   // It may be running right now: it goes at the end of the turn.
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
 }
 
 void GrpcCall::end_relay() {
   relayed.relay = nullptr;
-  release_headers();
+  headers_.clear();
 }
 
 void GrpcCall::cancel(const Status& reason, bool notify_client) {
@@ -123,12 +116,11 @@ void GrpcCall::cancel(const Status& reason, bool notify_client) {
   end(reason);
   if (handler) handler->on_cancel(*this, reason);
   if (handler) session->core().graveyard.push_back(std::move(handler));
-  if (!notify_client) return;
-  reset_after_end_ = !half_closed_;
+  if (!notify_client || !session_) return;
   if (!head_sent_) {
     submit_trailers_only(reason, "200");
   } else {
-    nghttp2_submit_rst_stream(session->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_CANCEL);
+    submit_reset(h2::Error::kCancel);
   }
   session->mark_dirty();
 }
@@ -136,14 +128,9 @@ void GrpcCall::cancel(const Status& reason, bool notify_client) {
 // --- request
 // -----------------------------------------------------------------------------------------------------
 
-std::string_view GrpcCall::path() const { return path_ ? text_of(path_) : std::string_view(); }
+std::string_view GrpcCall::path() const { return route_ && !done_ ? route_->path : headers_.find(":path"); }
 
-std::string_view GrpcCall::metadata(std::string_view name) const {
-  for (const Header& header : headers_) {
-    if (header.name == name) return header.value;
-  }
-  return {};
-}
+std::string_view GrpcCall::metadata(std::string_view name) const { return headers_.find(name); }
 
 std::string_view GrpcCall::peer_address() const {
   return session_ ? std::string_view(session_->connection().peer_address()) : std::string_view();
@@ -161,24 +148,21 @@ void GrpcCall::set_handler(std::unique_ptr<CallHandler> handler) {
   if (!done_) handler_ = std::move(handler);
 }
 
-void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer) {
-  std::string_view name = text_of(name_buffer), value = text_of(value_buffer);
+void GrpcCall::on_header(std::string_view name, std::string_view value) {
   size_t limit = session_->core().options.header_bytes_max;
   header_bytes_ += static_cast<uint32_t>(name.size() + value.size() + kHeaderOverheadBytes);
   if (header_bytes_ > limit) {
     // Answered in start(); who goes on and on is not waited for.
-    if (header_bytes_ > limit * 4) session_->go_away(NGHTTP2_ENHANCE_YOUR_CALM, "headers too large");
+    if (header_bytes_ > limit * 4) session_->go_away(h2::Error::kEnhanceYourCalm, "headers too large");
     return;
   }
   if (name == ":path") {
-    if (path_) return;  // twice: the first one counts
-    nghttp2_rcbuf_incref(value_buffer);
-    path_ = value_buffer;
+    headers_.add(name, value);  // twice: the first one counts
   } else if (name == ":method") {
     is_post_ = value == "POST";
-    if (may_be_plain_http()) keep_header(name_buffer, value_buffer, name, value);
+    if (may_be_plain_http()) headers_.add(name, value);
   } else if (name == ":authority" && may_be_plain_http()) {
-    keep_header(name_buffer, value_buffer, name, value);
+    headers_.add(name, value);
   } else if (name == "content-type" && is_grpc_content_type(value)) {
     is_grpc_ = true;
   } else if (name == "grpc-timeout") {
@@ -186,7 +170,7 @@ void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer
     bad_timeout_ = !timeout;
     if (timeout) DeadlineEntry::deadline = session_->core().loop.now() + std::max<io::Nanos>(*timeout, 1);
   } else if (!name.empty() && name[0] != ':' && name != "te") {
-    keep_header(name_buffer, value_buffer, name, value);
+    headers_.add(name, value);
   }
 }
 
@@ -485,7 +469,6 @@ void GrpcCall::finish(const Status& status) {
   if (done()) return;
   finished_ = true;
   status_ = status;
-  reset_after_end_ = !half_closed_;
   end(status);
   if (head_sent_) {
     resume();
@@ -519,56 +502,44 @@ static std::string encode_details(const Status& status, std::string_view metadat
 }
 
 void GrpcCall::submit_head() {
-  static const nghttp2_nv kHead[] = {constant(":status", "200"), constant("content-type", "application/grpc"),
-                                     constant("grpc-encoding", kGzip)};
   session_->on_data_sent();
-  submit_response<GrpcCall>(kHead, gzip_ ? 3 : 2);
+  if (!gzip_) return submit_response(kHeadBlock, false);
+  block_ = kHeadBlock;
+  h2::append_field(block_, "grpc-encoding", kGzip);
+  submit_response(block_, false);
 }
 
 void GrpcCall::submit_trailers_only(const Status& status, const char* http_status) {
-  head_sent_ = true;
   session_->on_data_sent();
-  std::string message = percent_encode_message(status.message());
-  const std::string details = encode_details(status, error_metadata_);
-  nghttp2_nv fields[] = {copied(":status", http_status), constant("content-type", "application/grpc"),
-                         constant("grpc-status", code_text(status.code())), copied("grpc-message", message),
-                         details.empty() ? constant("grpc-accept-encoding", kGzip)
-                                         : copied("grpc-status-details-bin", details)};
-  size_t count = message.empty() ? 3 : unknown_encoding_ || !details.empty() ? 5 : 4;
-  (void)nghttp2_submit_response(session_->h2(), stream_id_, fields, count, nullptr);
+  h2::append_field(block_, ":status", http_status);
+  h2::append_field(block_, "content-type", "application/grpc");
+  append_status(status);
+  if (unknown_encoding_) h2::append_field(block_, "grpc-accept-encoding", kGzip);
+  submit_response(block_, true);
+}
+
+void GrpcCall::append_status(const Status& status) {
+  h2::append_field(block_, "grpc-status", code_text(status.code()));
+  // A message can quote the request. Clients close the connection if a header block is too large for them.
+  const std::string_view message = status.message().substr(0, kStatusMessageBytesMax);
+  if (!message.empty()) h2::append_field(block_, "grpc-message", percent_encode_message(message));
+  if (const std::string details = encode_details(status, error_metadata_); !details.empty())
+    h2::append_field(block_, "grpc-status-details-bin", details);
 }
 
 // Not a gRPC client, or hardly.
 void GrpcCall::refuse_http(const char* http_status, const Status& status) {
   finished_ = true;
-  reset_after_end_ = !half_closed_;
   end(status);
   submit_trailers_only(status, http_status);
   session_->mark_dirty();
 }
 
-void GrpcCall::submit_trailers() {
-  static const nghttp2_nv kOk[] = {constant("grpc-status", "0")};
-  if (status_.is_ok()) {
-    (void)nghttp2_submit_trailer(session_->h2(), stream_id_, kOk, 1);
-    return;
-  }
-  std::string message = percent_encode_message(status_.message());
-  const std::string details = encode_details(status_, error_metadata_);
-  nghttp2_nv fields[] = {constant("grpc-status", code_text(status_.code())), copied("grpc-message", message),
-                         copied("grpc-status-details-bin", details)};
-  (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, details.empty() ? 2 : 3);
-}
-
-// The trailers end the stream, not the last DATA frame. The session writes those of a success itself, together with that
-// frame, and nghttp2 then takes the frame for the end of the stream.
-ssize_t GrpcCall::read_data(size_t length, uint32_t* flags) {
-  ssize_t n = H2Stream::read_data(length, flags);
-  if ((*flags & NGHTTP2_DATA_FLAG_EOF) && (n == 0 || !status_.is_ok() || !session_->may_write_trailers())) {
-    *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
-    submit_trailers();
-  }
-  return n;
+std::string_view GrpcCall::trailers() {
+  if (status_.is_ok()) return kOkTrailersBlock;
+  block_.clear();
+  append_status(status_);
+  return block_;
 }
 
 void GrpcCall::on_sent(size_t bytes) {

@@ -48,9 +48,9 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   bool done() const override { return done_ || compressing_bytes_ > 0; }
 
   // --- for the session
-  void attach(H2Session& session, int32_t stream_id);
+  void attach(H2Session& session, uint32_t stream_id);
   void detach();  // called when the stream is closed
-  void on_header(nghttp2_rcbuf* name, nghttp2_rcbuf* value);
+  void on_header(std::string_view name, std::string_view value);
   // Once the headers are complete, either an H2HttpRequest takes over the stream or the gRPC call starts.
   bool is_plain_http() const {
     return !is_grpc_ && header_bytes_ <= session_->core().options.header_bytes_max && may_be_plain_http();
@@ -60,8 +60,6 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void on_end_of_input();
   void dispatch();  // runs a unary call once its request is complete
   void cancel(const Status& reason, bool notify_client);
-  ssize_t read_data(size_t length, uint32_t* flags);  // tells nghttp2 the size of the next DATA frame
-  void on_sent(size_t bytes);
   void drained();  // notifies the handler that the send queue has shrunk to drain_mark_ bytes
   size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
   // The session bounds the queued responses of unary calls. Stream handlers do their own flow control.
@@ -84,7 +82,9 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void start_sending();
   void submit_head();
   void submit_trailers_only(const Status& status, const char* http_status);
-  void submit_trailers();
+  void append_status(const Status& status);  // to block_
+  std::string_view trailers() override;
+  void on_sent(size_t bytes) override;
   void refuse_http(const char* http_status, const Status& status);
   void deliver(std::string_view bytes);  // splits input into messages for take_message()
   void take_message(Bytes message);      // passes it to the stream handler, or stores a unary request

@@ -2,9 +2,12 @@
 
 #include <utility>
 
+#include "server/net/h2_session.h"
+
 namespace fairlead::net {
 
-void InputWindows::consume_in_turn(int32_t stream, size_t bytes, bool inside_large_request) {
+void InputWindows::consume(uint32_t stream, size_t bytes, bool inside_large_request) {
+  if (!inside_large_request && withheld_.empty() && admitted_.empty()) return session_.return_window(stream, bytes);
   const bool must_wait = core_.input_bytes > core_.options.input_bytes_max || is_congested(core_);
   if (inside_large_request && must_wait && !admitted_.contains(stream)) {
     const auto [entry, is_new] = withheld_.try_emplace(stream, 0);
@@ -13,12 +16,12 @@ void InputWindows::consume_in_turn(int32_t stream, size_t bytes, bool inside_lar
     return join_queue();
   }
   if (const auto earlier = withheld_.extract(stream)) bytes += earlier.mapped();
-  nghttp2_session_consume_stream(h2_, stream, bytes);
+  session_.return_window(stream, bytes);
   if (withheld_.empty()) leave_queue();
   if (!inside_large_request) forget(stream);
 }
 
-void InputWindows::forget(int32_t stream) {
+void InputWindows::forget(uint32_t stream) {
   withheld_.erase(stream);
   if (withheld_.empty()) leave_queue();
   if (admitted_.erase(stream) != 0) admit_next(core_);
@@ -50,10 +53,10 @@ void InputWindows::admit_next(Core& core) {
   core.input_queue.splice(core.input_queue.end(), core.input_queue, core.input_queue.begin());
   const auto oldest = next.withheld_.extract(next.withheld_.begin());
   if (next.withheld_.empty()) next.leave_queue();
-  if (next.connection_.dead()) return;
+  if (next.session_.connection().dead()) return;
   next.admitted_.insert(oldest.key());
-  nghttp2_session_consume_stream(next.h2_, oldest.key(), oldest.mapped());
-  next.connection_.mark_dirty();
+  next.session_.return_window(oldest.key(), oldest.mapped());
+  next.session_.mark_dirty();
 }
 
 }  // namespace fairlead::net

@@ -67,11 +67,6 @@ namespace {
 constexpr size_t kDiscardBytesMax = 64 << 20;
 constexpr io::Nanos kDiscardTime = io::kSecond;
 
-nghttp2_nv field(std::string_view name, std::string_view value) {
-  return {reinterpret_cast<uint8_t*>(const_cast<char*>(name.data())),
-          reinterpret_cast<uint8_t*>(const_cast<char*>(value.data())), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
-}
-
 }  // namespace
 
 H2HttpRequest& H2HttpRequest::attach(H2Stream& from) {
@@ -83,7 +78,8 @@ H2HttpRequest& H2HttpRequest::attach(H2Stream& from) {
 
 void H2HttpRequest::detach() {
   if (Reply* reply = std::exchange(reply_, nullptr)) reply->lost();
-  release_headers();
+  h2::Output::remove(*this);
+  headers_.clear();
   session_->queued(-static_cast<ptrdiff_t>(unread_bytes()), true);
   source_.reset();
   out.clear();
@@ -120,7 +116,7 @@ void H2HttpRequest::discard(size_t bytes) {
 
 void H2HttpRequest::stop_discarding() {
   if (!session_ || half_closed_) return;
-  nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_NO_ERROR);
+  submit_reset(h2::Error::kNone);
   session_->mark_dirty();
 }
 
@@ -134,21 +130,20 @@ void H2HttpRequest::on_end_of_input() {
 void H2HttpRequest::dispatch() {
   ++session_->core().stats.http_requests_total;
   HttpRequest request;
-  if (path_) request.target = text_of(path_);
+  request.target = headers_.find(":path");
   std::string_view target = request.target;
   target = target.substr(0, target.find('#'));
   size_t question = std::min(target.find('?'), target.size());
   request.path = percent_decode(target.substr(0, question));
   request.query = target.substr(std::min(question + 1, target.size()));
-  for (const Header& header : headers_) {
-    std::string name(header.name), value(header.value);
+  headers_.for_each([&](std::string_view name, std::string_view value) {
     if (name == ":method")
       request.method = value;
     else if (name == ":authority")
       request.headers.emplace_back("host", value);
     else if (name[0] != ':')
-      request.headers.emplace_back(std::move(name), std::move(value));
-  }
+      request.headers.emplace_back(name, value);
+  });
   head_only_ = request.method == "HEAD";
   request.body = take_body();
   request.peer_address = session_->connection().peer_address();
@@ -171,15 +166,12 @@ void H2HttpRequest::requeue(std::string body) {
 
 void H2HttpRequest::send_head(const HttpResponse& response, std::optional<size_t> size) {
   if (head_sent_ || done()) return;
-  std::vector<std::pair<std::string, std::string>> all = {{":status", std::to_string(response.status)}};
+  h2::append_field(block_, ":status", std::to_string(response.status));
   bool bodyless = response.status == 204 || response.status == 304;
-  if (!response.content_type.empty() && !bodyless) all.emplace_back("content-type", response.content_type);
-  if (size && !bodyless) all.emplace_back("content-length", std::to_string(*size));
-  for (const auto& [name, value] : response.headers) all.emplace_back(lower_case(name), value);
-  std::vector<nghttp2_nv> fields;
-  fields.reserve(all.size());
-  for (const auto& [name, value] : all) fields.push_back(field(name, value));
-  submit_response<H2HttpRequest>(fields.data(), fields.size());
+  if (!response.content_type.empty() && !bodyless) h2::append_field(block_, "content-type", response.content_type);
+  if (size && !bodyless) h2::append_field(block_, "content-length", std::to_string(*size));
+  for (const auto& [name, value] : response.headers) h2::append_field(block_, lower_case(name), value);
+  submit_response(block_, false);
   session_->mark_dirty();
 }
 
@@ -208,22 +200,21 @@ void H2HttpRequest::pull_body() {
 }
 
 // More than a frame is kept ready, because the frame that empties `out` ends the stream.
-ssize_t H2HttpRequest::read_data(size_t length, uint32_t* flags) {
-  while (source_ && out.bytes() <= length) pull_body();
-  return H2Stream::read_data(length, flags);
+void H2HttpRequest::refill() {
+  while (source_ && out.bytes() <= h2::kPayloadBytesMax) pull_body();
 }
 
 // The client must not take half a response for a whole one.
 void H2HttpRequest::abort_response() {
   if (done()) return;
-  nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_INTERNAL_ERROR);
+  submit_reset(h2::Error::kInternal);
   finish();
 }
 
 void H2HttpRequest::finish() {
   if (done()) return;
   finished_ = true;
-  release_headers();
+  headers_.clear();
   resume();
   session_->mark_dirty();
 }

@@ -25,16 +25,16 @@ class H2HttpRequest final : public H2Stream {
   void detach();  // called when the stream is closed
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
-  void dispatch();                                    // runs the handler once the request is complete
-  void requeue(std::string body);                     // undoes dispatch(), because the connection's send queue was full
-  ssize_t read_data(size_t length, uint32_t* flags);  // tells nghttp2 the size of the next DATA frame
-  void on_sent(size_t bytes);
+  void dispatch();                 // runs the handler once the request is complete
+  void requeue(std::string body);  // undoes dispatch(), because the connection's send queue was full
   bool done() const { return finished_ || !session_; }
   bool may_be_long() const { return true; }  // whether the response may be large
 
  private:
   class Reply;
 
+  void refill() override;
+  void on_sent(size_t bytes) override;
   std::string take_body();
   void discard(size_t bytes);  // drops request data that arrives after an early response
   void stop_discarding();      // resets the stream if the client is still sending

@@ -1,11 +1,9 @@
 #include "server/net/h2_session.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "base/check.h"
 #include "server/net/grpc_call.h"
-#include "server/net/h2_memory.h"
 #include "server/net/h2_page.h"
 #include "server/net/reactor.h"
 
@@ -15,27 +13,13 @@ namespace {
 
 constexpr int kPingStrikesMax = 2;                                   // as grpc-go
 constexpr io::Nanos kPingIntervalWithoutCalls = 7200 * io::kSecond;  // as grpc-go
-// nghttp2 ends the whole connection of a client that opens more streams than it was told; etcd, and RFC 9113 (5.1.2),
-// refuse the one stream. So nghttp2 does not know the limit: it stands in the frame that leaves.
-constexpr uint32_t kStreamsForNghttp2 = INT32_MAX;
-constexpr size_t kStreamsMaxOffset = 9 + 2;  // behind the head of the first frame and the number of its first setting
-constexpr uint8_t kOurPing[8] = {'f', 'a', 'i', 'r', 'l', 'e', 'a', 'd'};
-constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
-
-constexpr size_t kFrameHeadBytes = 9, kFlagsOffset = 4, kStreamIdOffset = 5;
-
-// Writes the HEADERS frame that ends a successful call, which costs far less than a frame from nghttp2. The field is a
-// literal without indexing (RFC 7541, 6.2.2), so the HPACK tables of both sides stay as they are.
-void append_ok_trailers(OutQueue& out, const uint8_t* stream_id) {
-  constexpr std::string_view kField("\000\013grpc-status\0010", 15);  // A type, and a length before the name and the value.
-  char frame[kFrameHeadBytes + kField.size()] = {0, 0, kField.size(), NGHTTP2_HEADERS,
-                                                 NGHTTP2_FLAG_END_STREAM | NGHTTP2_FLAG_END_HEADERS};
-  std::memcpy(frame + kStreamIdOffset, stream_id, kFrameHeadBytes - kStreamIdOffset);
-  kField.copy(frame + kFrameHeadBytes, kField.size());
-  out.append(std::string_view(frame, sizeof frame));
-}
-
-Status bad_http2(int error) { return Status(Code::kInternal, std::string("HTTP/2: ") + nghttp2_strerror(error)); }
+constexpr std::string_view kOurPing = "fairlead";
+constexpr std::string_view kDrainPing = "draining";
+// grpc-go sends this ping whenever it receives data and the previous one has been acknowledged. It enlarges its windows
+// if two thirds of a window, at least 43 KB, arrive in between. Below kBandwidthSampleMin the acknowledgement therefore
+// waits for the next sweep, which saves both sides two system calls and a wakeup for most small responses.
+constexpr std::string_view kBandwidthPing = "\x02\x04\x10\x10\x09\x0e\x07\x07";
+constexpr size_t kBandwidthSampleMin = 32 << 10;
 
 // Runs the action on the stream as what it is.
 template <typename Action>
@@ -47,227 +31,155 @@ void visit(H2Stream& stream, Action action) {
 
 }  // namespace
 
-// nghttp2's callbacks, turned into calls on the session.
-struct H2Callbacks {
-  static H2Session& self(void* user) { return *static_cast<H2Session*>(user); }
-
-  static int begin_frame(nghttp2_session*, const nghttp2_frame_hd* head, void* user) {
-    H2Session& s = self(user);
-    if (!s.closing_ && !s.allow_control_frame(*head)) {
-      ++s.core_.stats.goaways_calm;
-      s.go_away(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets_or_control_frames");
-    }
-    return 0;
-  }
-
-  static int begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
-    H2Session& s = self(user);
-    s.headers_call_ = nullptr;
-    if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
-      s.streams_open_ < s.core_.options.concurrent_streams_max ? s.open_call(frame->hd.stream_id)
-                                                               : s.refuse_stream(frame->hd.stream_id);
-    }
-    return 0;
-  }
-
-  static int header(nghttp2_session*, const nghttp2_frame*, nghttp2_rcbuf* name, nghttp2_rcbuf* value, uint8_t,
-                    void* user) {
-    GrpcCall* call = self(user).headers_call_;
-    if (auto& trace = self(user).core_.options.trace_header; trace) trace(text_of(name), text_of(value));
-    if (call) call->on_header(name, value);
-    return 0;
-  }
-
-  static void end_of_input(H2Session& s, H2Stream* stream) {
-    if (!stream) return;
-    const int32_t stream_id = stream->stream_id();
-    visit(*stream, [](auto& it) { it.on_end_of_input(); });
-    s.input_.on_input_ended(stream_id);
-  }
-
-  static int frame_recv(nghttp2_session*, const nghttp2_frame* frame, void* user) {
-    H2Session& s = self(user);
-    if (s.closing_) return 0;
-    switch (frame->hd.type) {
-      case NGHTTP2_HEADERS: {
-        GrpcCall* call = s.headers_call_;
-        s.headers_call_ = nullptr;
-        H2Stream* stream = call ? &s.start_request(*call) : s.stream_of(frame->hd.stream_id);
-        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s, stream);
-        break;
-      }
-      case NGHTTP2_DATA:
-        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s, s.stream_of(frame->hd.stream_id));
-        break;
-      case NGHTTP2_SETTINGS:
-        s.settings_changed_ = true;
-        break;
-      case NGHTTP2_PING:
-        s.on_ping(*frame);
-        break;
-      default:
-        break;
-    }
-    return 0;
-  }
-
-  static int data_chunk(nghttp2_session* h2, uint8_t flags, int32_t stream_id, const uint8_t* data, size_t size,
-                        void* user) {
-    H2Session& s = self(user);
-    nghttp2_session_consume_connection(h2, size);
-    H2Stream* stream = s.closing_ ? nullptr : s.stream_of(stream_id);
-    std::string_view bytes(reinterpret_cast<const char*>(data), size);
-    if (stream) visit(*stream, [&](auto& it) { it.on_data(bytes, flags & NGHTTP2_FLAG_END_STREAM); });
-    return 0;
-  }
-
-  static int stream_close(nghttp2_session*, int32_t stream_id, uint32_t, void* user) {
-    H2Session& s = self(user);
-    if (H2Stream* stream = s.stream_of(stream_id)) s.close_stream(*stream);
-    return 0;
-  }
-
-  static int frame_send(nghttp2_session* h2, const nghttp2_frame* frame, void* user) {
-    H2Session& s = self(user);
-    if (frame->hd.type == NGHTTP2_HEADERS) s.settings_changed_ = false;
-    if (frame->hd.type == NGHTTP2_GOAWAY) {
-      s.goaway_sent_ = true;
-    } else if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
-               (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA)) {
-      // Answered before the client was through: tell it to stop (RFC 9113, 8.1).
-      H2Stream* stream = s.stream_of(frame->hd.stream_id);
-      if (stream && stream->reset_after_end()) {
-        nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
-      }
-    }
-    return 0;
-  }
-
-  static int send_data(nghttp2_session*, nghttp2_frame*, const uint8_t* head, size_t length,
-                       nghttp2_data_source* source, void* user) {
-    H2Session& s = self(user);
-    CHECK(s.filling_, "an HTTP/2 DATA frame was sent outside of H2Session::fill()");
-    if (s.filling_->size() >= kFillBytes) {
-      s.fill_stopped_ = true;
-      return NGHTTP2_ERR_WOULDBLOCK;
-    }
-    auto& stream = *static_cast<H2Stream*>(source->ptr);
-    const bool ends_call = !stream.is_http_request() && (head[kFlagsOffset] & NGHTTP2_FLAG_END_STREAM);
-    char frame_head[kFrameHeadBytes];
-    std::memcpy(frame_head, head, kFrameHeadBytes);
-    if (ends_call) frame_head[kFlagsOffset] = NGHTTP2_FLAG_NONE;
-    s.filling_->append(std::string_view(frame_head, kFrameHeadBytes));
-    stream.out.move_to(*s.filling_, length);
-    if (ends_call) append_ok_trailers(*s.filling_, head + kStreamIdOffset);
-    visit(stream, [length](auto& it) { it.on_sent(length); });
-    s.last_taken_ = s.core_.loop.now();
-    return 0;
-  }
-
-  static nghttp2_session_callbacks* table() {
-    static nghttp2_session_callbacks* callbacks = [] {
-      nghttp2_session_callbacks* c = nullptr;
-      CHECK(nghttp2_session_callbacks_new(&c) == 0);
-      nghttp2_session_callbacks_set_on_begin_frame_callback(c, begin_frame);
-      nghttp2_session_callbacks_set_on_begin_headers_callback(c, begin_headers);
-      nghttp2_session_callbacks_set_on_header_callback2(c, header);
-      nghttp2_session_callbacks_set_on_frame_recv_callback(c, frame_recv);
-      nghttp2_session_callbacks_set_on_data_chunk_recv_callback(c, data_chunk);
-      nghttp2_session_callbacks_set_on_stream_close_callback(c, stream_close);
-      nghttp2_session_callbacks_set_on_frame_send_callback(c, frame_send);
-      nghttp2_session_callbacks_set_send_data_callback(c, send_data);
-      return c;
-    }();
-    return callbacks;
-  }
-
-  static nghttp2_option* options() {
-    static nghttp2_option* option = [] {
-      nghttp2_option* o = nullptr;
-      CHECK(nghttp2_option_new(&o) == 0);
-      nghttp2_option_set_no_auto_window_update(o, 1);
-      nghttp2_option_set_no_closed_streams(o, 1);  // keeps no memory of them
-      // Go clients of etcd 3.4 send an :authority such as "passthrough:///http://host", which
-      // nghttp2's own check of HTTP semantics resets; what a call needs of its headers is checked
-      // in GrpcCall::check_request.
-      nghttp2_option_set_no_http_messaging(o, 1);
-      // The library's own limiter runs on a clock of its own and punishes clients that cancel much:
-      // see RateLimit.
-      nghttp2_option_set_stream_reset_rate_limit(o, UINT64_MAX / 2, UINT64_MAX / 2);
-      return o;
-    }();
-    return option;
-  }
-};
-
 H2Session::H2Session(Core& core, Connection& connection)
     : core_(core), connection_(connection), last_taken_(core.loop.now()) {
-  CHECK(nghttp2_session_server_new3(&h2_, H2Callbacks::table(), this, H2Callbacks::options(), h2_memory()) == 0);
   const ServerOptions& o = core_.options;
-  nghttp2_settings_entry settings[] = {
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kStreamsForNghttp2},  // must be the first: see say_streams_max()
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, o.stream_window_bytes},
-      {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<uint32_t>(o.header_bytes_max)},
-      {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
-  };
-  CHECK(nghttp2_submit_settings(h2_, NGHTTP2_FLAG_NONE, settings, std::size(settings)) == 0);
-  CHECK(nghttp2_session_set_local_window_size(h2_, NGHTTP2_FLAG_NONE, 0,
-                                              static_cast<int32_t>(o.connection_window_bytes)) == 0);
+  const std::string settings =
+      encode_setting(h2::Setting::kMaxConcurrentStreams, o.concurrent_streams_max) +
+      encode_setting(h2::Setting::kInitialWindowSize, o.stream_window_bytes) +
+      encode_setting(h2::Setting::kMaxHeaderListSize, static_cast<uint32_t>(o.header_bytes_max)) +
+      encode_setting(h2::Setting::kNoRfc7540Priorities, 1);
+  output_.send_control(h2::Type::kSettings, 0, 0, settings);
+  if (o.connection_window_bytes > h2::kDefaultWindow)
+    output_.send_control(h2::Type::kWindowUpdate, 0, 0, h2::encode_u32(o.connection_window_bytes - h2::kDefaultWindow));
 }
 
-H2Session::~H2Session() {
-  lost(unavailable("server stopped"));
-  nghttp2_session_del(h2_);
-}
+H2Session::~H2Session() { lost(unavailable("server stopped")); }
 
 Status H2Session::on_bytes(std::string_view bytes) {
-  return idle_resets_.feed(bytes, [this](std::string_view part) {
-    const ssize_t n = nghttp2_session_mem_recv(h2_, reinterpret_cast<const uint8_t*>(part.data()), part.size());
-    return n < 0 ? bad_http2(static_cast<int>(n)) : Status();
+  for (h2::Frame frame; !closing_ && reader_.next(bytes, frame);) on_frame(frame);
+  if (closing_ || reader_.error() == h2::Error::kNone) return Status();
+  if (reader_.error() == h2::Error::kEnhanceYourCalm) ++core_.stats.goaways_calm;
+  go_away(reader_.error(), "invalid frame");
+  return Status();
+}
+
+// A handler may close the connection, and with it every stream. So a stream is not used again once closing_ is set.
+void H2Session::on_frame(const h2::Frame& frame) {
+  if (!allow_control_frame(frame) || output_.control_bytes() > kControlBytesMax) {
+    ++core_.stats.goaways_calm;
+    return go_away(h2::Error::kEnhanceYourCalm, "too_many_resets_or_control_frames");
+  }
+  switch (frame.type) {
+    case h2::Type::kHeaders:
+      return on_headers(frame);
+    case h2::Type::kData:
+      return on_data(frame);
+    case h2::Type::kSettings:
+      return on_settings(frame);
+    case h2::Type::kWindowUpdate:
+      return on_window_update(frame);
+    case h2::Type::kPing:
+      return on_ping(frame);
+    case h2::Type::kReset:
+      // gRPC's C core also resets streams that it has not opened. The RFC forbids that, but etcd ignores it.
+      if (H2Stream* stream = streams_.find(frame.stream)) close_stream(*stream);
+      return;
+    case h2::Type::kGoAway:
+      goaway_received_ = true;
+      return;
+    default:
+      return;
+  }
+}
+
+// Frames for a closed stream are ignored, because the client may have sent them before it saw the end. The semantics of
+// HTTP are not checked here: Go clients of etcd 3.4 send an :authority such as "passthrough:///http://host".
+void H2Session::on_headers(const h2::Frame& frame) {
+  GrpcCall* call = frame.stream > highest_stream_id_ ? open_call(frame.stream) : nullptr;
+  const bool is_valid = decoder_.decode(frame.payload, [&](std::string_view name, std::string_view value) {
+    if (core_.options.trace_header) core_.options.trace_header(name, value);
+    if (call) call->on_header(name, value);
   });
+  if (!is_valid) return go_away(h2::Error::kCompression, "invalid header block");
+  if (closing_) return;
+  H2Stream* stream = call ? &start_request(*call) : streams_.find(frame.stream);
+  if (!stream || closing_) return;
+  if (stream->half_closed()) return go_away(h2::Error::kStreamClosed, "HEADERS after the end of a stream");
+  if (frame.flags & h2::kEndStream) end_input(*stream);
+}
+
+void H2Session::on_data(const h2::Frame& frame) {
+  const ServerOptions& o = core_.options;
+  if (frame.stream > highest_stream_id_) return go_away(h2::Error::kProtocol, "DATA on an idle stream");
+  if (received_bytes_ += frame.length; received_bytes_ >= o.connection_window_bytes / 2)
+    output_.send_control(h2::Type::kWindowUpdate, 0, 0, h2::encode_u32(std::exchange(received_bytes_, 0)));
+  H2Stream* stream = streams_.find(frame.stream);
+  if (!stream) return;
+  if (stream->half_closed()) return go_away(h2::Error::kStreamClosed, "DATA after the end of a stream");
+  // The client may use the default window until it has received the settings.
+  if ((stream->input.received_bytes += frame.length) > std::max(o.stream_window_bytes, h2::kDefaultWindow))
+    return go_away(h2::Error::kFlowControl, "DATA exceeds the window of its stream");
+  if (frame.length > frame.payload.size()) return_window(frame.stream, frame.length - frame.payload.size());
+  const bool is_last = frame.flags & h2::kEndStream;
+  if (!frame.payload.empty()) visit(*stream, [&](auto& it) { it.on_data(frame.payload, is_last); });
+  if (is_last && !closing_) end_input(*stream);
+}
+
+void H2Session::end_input(H2Stream& stream) {
+  if (stream.has_sent_end()) return close_stream(stream);
+  const uint32_t stream_id = stream.stream_id();
+  visit(stream, [](auto& it) { it.on_end_of_input(); });
+  input_.on_input_ended(stream_id);
+}
+
+void H2Session::return_window(uint32_t stream_id, size_t bytes) {
+  H2Stream* stream = streams_.find(stream_id);
+  if (!stream || (stream->input.consumed_bytes += bytes) < core_.options.stream_window_bytes / 2) return;
+  const auto increment = static_cast<uint32_t>(std::exchange(stream->input.consumed_bytes, 0));
+  stream->input.received_bytes -= increment;
+  output_.send_control(h2::Type::kWindowUpdate, 0, stream_id, h2::encode_u32(increment));
+}
+
+void H2Session::on_settings(const h2::Frame& frame) {
+  if (frame.flags & h2::kAck) return;
+  const uint32_t window_before = output_.initial_window();
+  for (size_t at = 0; at < frame.payload.size(); at += h2::kSettingBytes) {
+    const auto setting = static_cast<h2::Setting>(h2::load_u32(&frame.payload[at]) >> 16);
+    const uint32_t value = h2::load_u32(&frame.payload[at + 2]);
+    if ((setting == h2::Setting::kEnablePush && value > 1) ||
+        (setting == h2::Setting::kMaxFrameSize && (value < h2::kPayloadBytesMax || value >= 1 << 24)))
+      return go_away(h2::Error::kProtocol, "invalid setting");
+    if (setting == h2::Setting::kHeaderTableSize) output_.set_header_table_size(value);
+    if (setting != h2::Setting::kInitialWindowSize) continue;
+    if (value > h2::kWindowMax) return go_away(h2::Error::kFlowControl, "window too large");
+    output_.set_initial_window(value);
+  }
+  const auto resume = [this](H2Stream& stream) { return output_.add_window(stream, 0); };
+  if (output_.initial_window() > window_before && !streams_.all_of(resume))
+    return go_away(h2::Error::kFlowControl, "window too large");
+  output_.send_control(h2::Type::kSettings, h2::kAck, 0, {});
+}
+
+void H2Session::on_window_update(const h2::Frame& frame) {
+  if (frame.stream > highest_stream_id_) return go_away(h2::Error::kProtocol, "WINDOW_UPDATE on an idle stream");
+  H2Stream* stream = frame.stream == 0 ? nullptr : streams_.find(frame.stream);
+  if (frame.stream != 0 && !stream) return;
+  const uint32_t increment = h2::load_u32(frame.payload.data()) & h2::kWindowMax;
+  if (increment == 0) return go_away(h2::Error::kProtocol, "WINDOW_UPDATE of 0 bytes");
+  if (!(stream ? output_.add_window(*stream, increment) : output_.add_window(increment)))
+    go_away(h2::Error::kFlowControl, "window too large");
 }
 
 bool H2Session::fill(OutQueue& out) {
-  if (closing_ && goaway_sent_) return false;
-  filling_ = &out;
-  fill_stopped_ = false;
-  while (out.size() < kFillBytes && !fill_stopped_) {
-    const uint8_t* data = nullptr;
-    ssize_t n = nghttp2_session_mem_send(h2_, &data);
-    if (n <= 0) {
-      if (n < 0) closing_ = goaway_sent_ = true;
-      break;
-    }
-    std::string_view frames(reinterpret_cast<const char*>(data), static_cast<size_t>(n));
-    if (std::exchange(settings_said_, true))
-      out.append(frames);
-    else
-      out.append(with_streams_max(frames));
-  }
-  filling_ = nullptr;
-  return fill_stopped_ || out.size() >= kFillBytes;
-}
-
-// The first bytes that leave are our SETTINGS frame.
-std::string H2Session::with_streams_max(std::string_view frames) const {
-  std::string out(frames);
-  CHECK(out.size() >= kStreamsMaxOffset + 4 && out[3] == NGHTTP2_SETTINGS, "the first HTTP/2 frame must be SETTINGS");
-  for (int i = 0; i < 4; ++i)
-    out[kStreamsMaxOffset + static_cast<size_t>(i)] =
-        static_cast<char>(core_.options.concurrent_streams_max >> (24 - 8 * i));
-  return out;
+  if (goaway_sent_) return false;
+  if (bandwidth_sample_ + queued_ >= kBandwidthSampleMin) acknowledge_bandwidth_ping();
+  const size_t data_bytes = output_.fill(out, kFillBytes);
+  bandwidth_sample_ += data_bytes;
+  if (data_bytes > 0) last_taken_ = core_.loop.now();
+  goaway_sent_ = closing_;
+  return out.size() >= kFillBytes;
 }
 
 // One more than the client may have open. Who goes on is not answered for ever.
-void H2Session::refuse_stream(int32_t stream_id) {
-  if (closing_) return;
+void H2Session::refuse_stream(uint32_t stream_id) {
   const ServerOptions& o = core_.options;
   if (!control_frames_.allow(core_.loop.now(), o.control_frames_per_second_max, o.control_frames_burst_max)) {
     ++core_.stats.goaways_calm;
-    return go_away(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_refused_streams");
+    return go_away(h2::Error::kEnhanceYourCalm, "too_many_refused_streams");
   }
-  nghttp2_submit_rst_stream(h2_, NGHTTP2_FLAG_NONE, stream_id, NGHTTP2_REFUSED_STREAM);
-  mark_dirty();
+  const auto error = static_cast<uint32_t>(h2::Error::kRefusedStream);
+  output_.send_control(h2::Type::kReset, 0, stream_id, h2::encode_u32(error));
 }
 
 void H2Session::after_flush() {
@@ -292,7 +204,7 @@ void H2Session::run_waiting() {
 
 bool H2Session::finished() const {
   if (closing_) return goaway_sent_;
-  return !nghttp2_session_want_read(h2_) && !nghttp2_session_want_write(h2_);
+  return (final_goaway_ || goaway_received_) && streams_.size() == 0 && output_.control_bytes() == 0;
 }
 
 bool H2Session::stalled(io::Nanos now) const {
@@ -301,10 +213,9 @@ bool H2Session::stalled(io::Nanos now) const {
 
 Status H2Session::sweep(io::Nanos now) {
   const ServerOptions& o = core_.options;
-  if (draining_ && !final_goaway_) {  // the client did not answer our ping within a sweep
-    final_goaway_ = true;
-    nghttp2_submit_goaway(h2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h2_), NGHTTP2_NO_ERROR,
-                          nullptr, 0);
+  if (draining_) submit_final_goaway();  // the client did not answer our ping within a sweep
+  if (owes_bandwidth_ack_) {
+    acknowledge_bandwidth_ping();
     mark_dirty();
   }
   if (ping_sent_ != 0) {
@@ -321,14 +232,30 @@ Status H2Session::sweep(io::Nanos now) {
 }
 
 io::Nanos H2Session::quiet_until() const {
-  if (closing_ || draining_ || ping_sent_ != 0 || queued_ > 0 || !waiting_.empty()) return 0;
+  if (closing_ || draining_ || ping_sent_ != 0 || owes_bandwidth_ack_ || queued_ > 0 || !waiting_.empty()) return 0;
   io::Nanos interval = core_.options.ping_interval;
   return interval > 0 ? connection_.last_read() + interval : INT64_MAX;
 }
 
 void H2Session::submit_ping(bool for_drain) {
-  nghttp2_submit_ping(h2_, NGHTTP2_FLAG_NONE, for_drain ? kDrainPing : kOurPing);
+  output_.send_control(h2::Type::kPing, 0, 0, for_drain ? kDrainPing : kOurPing);
   mark_dirty();
+}
+
+void H2Session::acknowledge_bandwidth_ping() {
+  if (!std::exchange(owes_bandwidth_ack_, false)) return;
+  bandwidth_sample_ = 0;
+  output_.send_control(h2::Type::kPing, h2::kAck, 0, kBandwidthPing);
+}
+
+void H2Session::submit_goaway(uint32_t last_stream_id, h2::Error error, std::string_view text) {
+  std::string payload = h2::encode_u32(last_stream_id) + h2::encode_u32(static_cast<uint32_t>(error));
+  output_.send_control(h2::Type::kGoAway, 0, 0, payload.append(text));
+  mark_dirty();
+}
+
+void H2Session::submit_final_goaway() {
+  if (!std::exchange(final_goaway_, true)) submit_goaway(accepted_stream_id_, h2::Error::kNone);
 }
 
 // In two steps, so that calls on their way here are not lost (RFC 9113, 6.8): first "no more,
@@ -336,15 +263,15 @@ void H2Session::submit_ping(bool for_drain) {
 void H2Session::drain() {
   if (draining_ || closing_) return;
   draining_ = true;
-  nghttp2_submit_shutdown_notice(h2_);
+  submit_goaway(h2::kStreamIdMax, h2::Error::kNone);
   submit_ping(true);
 }
 
 void H2Session::lost(const Status& reason) {
   closing_ = goaway_sent_ = true;
   waiting_.clear();
-  while (streams_) {
-    H2Stream& stream = *streams_;
+  while (streams_.size() > 0) {
+    H2Stream& stream = *streams_.newest();
     if (!stream.is_http_request()) {  // a page's handler is given no reason
       auto& call = static_cast<GrpcCall&>(stream);
       if (!call.done()) call.cancel(reason, false);
@@ -354,30 +281,27 @@ void H2Session::lost(const Status& reason) {
   drained_.clear();
 }
 
-void H2Session::go_away(uint32_t error, std::string_view text) {
-  closing_ = true;
-  nghttp2_submit_goaway(h2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h2_), error,
-                        reinterpret_cast<const uint8_t*>(text.data()), text.size());
+void H2Session::go_away(h2::Error error, std::string_view text) {
+  if (std::exchange(closing_, true)) return;
+  submit_goaway(accepted_stream_id_, error, text);
   ++core_.stats.connections_dropped;
-  mark_dirty();
 }
 
-bool H2Session::allow_control_frame(const nghttp2_frame_hd& head) {
+bool H2Session::allow_control_frame(const h2::Frame& frame) {
   const ServerOptions& o = core_.options;
-  switch (head.type) {
-    case NGHTTP2_HEADERS:
-    case NGHTTP2_CONTINUATION:   // nghttp2 bounds their number
-    case NGHTTP2_WINDOW_UPDATE:  // no state, no answer
+  switch (frame.type) {
+    case h2::Type::kHeaders:
+    case h2::Type::kWindowUpdate:  // no state, no answer
       return true;
-    case NGHTTP2_DATA:
-      if (head.length > 0 || (head.flags & NGHTTP2_FLAG_END_STREAM)) return true;
+    case h2::Type::kData:
+      if (!frame.payload.empty() || (frame.flags & h2::kEndStream)) return true;
       break;
-    case NGHTTP2_RST_STREAM: {  // This is how clients end a watch or a keep-alive that has been answered.
-      const H2Stream* stream = stream_of(head.stream_id);
+    case h2::Type::kReset: {  // This is how clients end a watch or a keep-alive that has been answered.
+      const H2Stream* stream = streams_.find(frame.stream);
       return stream == nullptr || stream->answered() ||
              resets_.allow(core_.loop.now(), o.resets_per_second_max, o.resets_burst_max);
     }
-    case NGHTTP2_PING:  // gRPC clients ping after each response to estimate the bandwidth.
+    case h2::Type::kPing:  // gRPC clients ping after each response to estimate the bandwidth.
       if (std::exchange(may_measure_bandwidth_, false)) return true;
       break;
     default:
@@ -388,15 +312,14 @@ bool H2Session::allow_control_frame(const nghttp2_frame_hd& head) {
 
 // The rules of grpc-go's keepalive enforcement: a strike for a ping that comes too soon after the
 // last one, forgiven by whatever we sent meanwhile; the third ends the connection.
-void H2Session::on_ping(const nghttp2_frame& frame) {
-  if (frame.hd.flags & NGHTTP2_FLAG_ACK) {
-    if (draining_ && std::memcmp(frame.ping.opaque_data, kDrainPing, sizeof(kDrainPing)) == 0 && !final_goaway_) {
-      final_goaway_ = true;
-      nghttp2_submit_goaway(h2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h2_), NGHTTP2_NO_ERROR,
-                            nullptr, 0);
-    }
+void H2Session::on_ping(const h2::Frame& frame) {
+  if (frame.flags & h2::kAck) {
+    if (draining_ && frame.payload == kDrainPing) submit_final_goaway();
     return;
   }
+  acknowledge_bandwidth_ping();
+  owes_bandwidth_ack_ = frame.payload == kBandwidthPing;
+  if (!owes_bandwidth_ack_) output_.send_control(h2::Type::kPing, h2::kAck, 0, frame.payload);
   // Over TLS etcd serves gRPC through Go's HTTP server, which lets clients ping as they like.
   if (core_.options.ping_min_interval == 0 || connection_.secure()) return;
   io::Nanos now = core_.loop.now();
@@ -407,77 +330,69 @@ void H2Session::on_ping(const nghttp2_frame& frame) {
     ping_strikes_ = 0;
     return;
   }
-  io::Nanos wanted = streams_open_ == 0 ? kPingIntervalWithoutCalls : core_.options.ping_min_interval;
+  io::Nanos wanted = streams_.size() == 0 ? kPingIntervalWithoutCalls : core_.options.ping_min_interval;
   if (!first && since < wanted && ++ping_strikes_ > kPingStrikesMax) {
     ++core_.stats.goaways_too_many_pings;
-    go_away(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
+    go_away(h2::Error::kEnhanceYourCalm, "too_many_pings");
   }
 }
 
-H2Stream* H2Session::stream_of(int32_t stream_id) {
-  return static_cast<H2Stream*>(nghttp2_session_get_stream_user_data(h2_, stream_id));
-}
-
-void H2Session::open_call(int32_t stream_id) {
-  if (closing_) return;
+// Returns null if the stream is not served. After the final GOAWAY, the client knows that without a reset.
+GrpcCall* H2Session::open_call(uint32_t stream_id) {
+  const ServerOptions& o = core_.options;
+  highest_stream_id_ = stream_id;
+  if (final_goaway_) return nullptr;
+  if (streams_.size() >= o.concurrent_streams_max || header_bytes_ > o.connection_partial_bytes_max) {
+    refuse_stream(stream_id);
+    return nullptr;
+  }
+  accepted_stream_id_ = stream_id;
   GrpcCall* call = core_.pool->take();
   call->attach(*this, stream_id);
   add_stream(*call);
-  headers_call_ = call;
+  return call;
 }
 
 // The headers are complete. Returns what serves the stream from now on.
 H2Stream& H2Session::start_request(GrpcCall& call) {
   ++core_.stats.calls_total;
-  if (!call.is_plain_http()) {
-    call.start();
-    return call;
+  H2Stream* stream = &call;
+  if (call.is_plain_http()) {
+    stream = &H2HttpRequest::attach(call);
+    close_stream(call);
+    add_stream(*stream);
   }
-  H2HttpRequest& page = H2HttpRequest::attach(call);
-  close_stream(call);
-  add_stream(page);
-  return page;
+  stream->input.header_bytes = stream->headers().bytes();
+  header_bytes_ += stream->input.header_bytes;
+  if (!stream->is_http_request()) call.start();
+  return *stream;
 }
 
 void H2Session::add_stream(H2Stream& stream) {
-  nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), &stream);
-  stream.next = streams_;
-  if (streams_) streams_->previous = &stream;
-  streams_ = &stream;
-  ++streams_open_;
+  streams_.add(stream.stream_id(), stream);
   ++core_.stats.calls_open;
 }
 
 void H2Session::close_stream(H2Stream& stream) {
-  if (headers_call_ == &stream) headers_call_ = nullptr;
+  const uint32_t stream_id = stream.stream_id();
   if (!in_order_.empty()) end_in_order(stream);
-  if (stream.previous) stream.previous->next = stream.next;
-  if (stream.next) stream.next->previous = stream.previous;
-  if (streams_ == &stream) streams_ = stream.next;
-  stream.previous = stream.next = nullptr;
-  --streams_open_;
+  streams_.remove(stream_id);
   --core_.stats.calls_open;
-  nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), nullptr);
-  const int32_t stream_id = stream.stream_id();
+  header_bytes_ -= std::exchange(stream.input, {}).header_bytes;
   visit(stream, [](auto& it) { it.detach(); });
   input_.on_input_ended(stream_id);
 }
 
-void H2Session::set_rank(const H2Stream& stream, Rank rank) {
-  const nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY + static_cast<uint32_t>(rank), rank == Rank::kLarge};
-  (void)nghttp2_session_change_extpri_stream_priority(h2_, stream.stream_id(), &priority, 1);
-}
-
 // Lists that take turns all end at once. Their client then decodes them together, and reads no event meanwhile.
 void H2Session::send_in_order(H2Stream& stream) {
-  if (!in_order_.empty()) set_rank(stream, Rank::kBehindOtherList);
+  if (!in_order_.empty()) output_.set_rank(stream, h2::Rank::kBehindOtherList);
   in_order_.push_back(&stream);
 }
 
 void H2Session::end_in_order(H2Stream& stream) {
   const bool was_first = in_order_.front() == &stream;
   std::erase(in_order_, &stream);
-  if (was_first && !in_order_.empty()) set_rank(*in_order_.front(), Rank::kLarge);
+  if (was_first && !in_order_.empty()) output_.set_rank(*in_order_.front(), h2::Rank::kLarge);
 }
 
 void H2Session::queued(ptrdiff_t delta, bool unary) {

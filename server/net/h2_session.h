@@ -1,11 +1,8 @@
-// HTTP/2 on one connection, framed by nghttp2. A stream is a gRPC call or a page (h2_stream.h). Inside of net.
+// HTTP/2 on one connection (RFC 9113). A stream is a gRPC call or a page (h2_stream.h). Inside of net.
 //
-// nghttp2 decides what may be sent (priorities, both flow-control windows); the bytes of messages
-// never pass through it: its DATA frames are filled from a stream's MessageQueue straight into the
-// connection's OutQueue.
+// The session acts on the frames from h2::FrameReader, and h2::Output decides what is sent. Every violation of the
+// protocol ends the connection, so that a client cannot avoid the limit on resets by provoking them.
 #pragma once
-
-#include <nghttp2/nghttp2.h>
 
 #include <memory>
 #include <string>
@@ -14,8 +11,10 @@
 #include <vector>
 
 #include "server/net/connection.h"
+#include "server/net/h2_headers.h"
 #include "server/net/h2_input.h"
-#include "server/net/idle_resets.h"
+#include "server/net/h2_output.h"
+#include "server/net/h2_stream_table.h"
 #include "server/net/server_core.h"
 
 namespace fairlead::net {
@@ -24,6 +23,7 @@ class H2HttpRequest;
 class H2Stream;
 
 constexpr size_t kInOrderReplyBytes = 1 << 20;
+constexpr size_t kControlBytesMax = 256 << 10;  // of acknowledgements and refusals that the client has not read
 
 class H2Session final : public Session {
  public:
@@ -36,20 +36,23 @@ class H2Session final : public Session {
   void after_flush() override;
   size_t buffer_bytes() const override {
     constexpr size_t kCallBytes = 1024;
-    return held_ + queued_ + streams_open_ * kCallBytes;
+    return held_ + queued_ + header_bytes_ + streams_.size() * kCallBytes + reader_.buffer_bytes() +
+           output_.control_bytes();
   }
   bool finished() const override;
   bool stalled(io::Nanos now) const override;
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
-  bool busy() const override { return streams_open_ > 0; }
+  bool busy() const override { return streams_.size() > 0; }
   void drain() override;
   void lost(const Status& reason) override;
 
   // --- for its streams
   Core& core() { return core_; }
   Connection& connection() { return connection_; }
-  nghttp2_session* h2() { return h2_; }
+  h2::Output& output() { return output_; }
+  void return_window(uint32_t stream_id, size_t bytes);  // lets the client send this much more on the stream
+  void close_stream(H2Stream& stream);
   void mark_dirty() { connection_.mark_dirty(); }
   void queued(ptrdiff_t delta, bool unary);
   template <typename CallOrRequest>
@@ -65,49 +68,50 @@ class H2Session final : public Session {
   void wait_for_room(ServerCall& call) { waiting_.push_back({call.ref(), nullptr}); }
   void wait_for_room(std::shared_ptr<H2HttpRequest> page) { waiting_.push_back({CallRef(), std::move(page)}); }
   void add_drained(ServerCall& call) { drained_.emplace_back(&call); }
-  // Lower ranks are sent first. Streams of rank kLarge take turns, the others keep their order.
-  enum class Rank : uint8_t { kSmall, kLarge, kBehindOtherList };
-  void set_rank(const H2Stream& stream, Rank rank);
   void on_unary_reply(H2Stream& stream, size_t bytes) {
     if (bytes > kInOrderReplyBytes) [[unlikely]]
       send_in_order(stream);
   }
   void on_data_sent() { ping_strikes_reset_ = may_measure_bandwidth_ = true; }
-  // New settings may shrink the HPACK table. The next header block must then say so, which only nghttp2 can do.
-  bool may_write_trailers() const { return !settings_changed_; }
-  void go_away(uint32_t error, std::string_view text);  // and close
+  void go_away(h2::Error error, std::string_view text);  // and close
 
  private:
-  friend struct H2Callbacks;
   struct Waiting {  // one of the two
     CallRef call;
     std::shared_ptr<H2HttpRequest> page;
   };
 
-  void refuse_stream(int32_t stream_id);
-  std::string with_streams_max(std::string_view frames) const;
-  void open_call(int32_t stream_id);
+  void on_frame(const h2::Frame& frame);
+  void on_headers(const h2::Frame& frame);
+  void on_data(const h2::Frame& frame);
+  void on_settings(const h2::Frame& frame);
+  void on_window_update(const h2::Frame& frame);
+  void on_ping(const h2::Frame& frame);
+  void end_input(H2Stream& stream);
+  void refuse_stream(uint32_t stream_id);
+  GrpcCall* open_call(uint32_t stream_id);
   H2Stream& start_request(GrpcCall& call);
   void add_stream(H2Stream& stream);
-  void close_stream(H2Stream& stream);
-  H2Stream* stream_of(int32_t stream_id);
-  void on_ping(const nghttp2_frame& frame);
-  bool allow_control_frame(const nghttp2_frame_hd& head);
+  bool allow_control_frame(const h2::Frame& frame);
   void submit_ping(bool for_drain);
+  void acknowledge_bandwidth_ping();
+  void submit_goaway(uint32_t last_stream_id, h2::Error error, std::string_view text = {});
+  void submit_final_goaway();
   void run_waiting();
   void send_in_order(H2Stream& stream);
   void end_in_order(H2Stream& stream);
 
   Core& core_;
   Connection& connection_;
-  nghttp2_session* h2_ = nullptr;
-  IdleResetFilter idle_resets_;
-  InputWindows input_{core_, connection_, h2_};
-  OutQueue* filling_ = nullptr;  // during fill()
-  bool fill_stopped_ = false;
-  H2Stream* streams_ = nullptr;  // open ones
-  uint32_t streams_open_ = 0;
-  GrpcCall* headers_call_ = nullptr;  // whose header block is being read
+  h2::FrameReader reader_;
+  h2::HeaderDecoder decoder_;
+  h2::Output output_;
+  InputWindows input_{core_, *this};
+  StreamTable streams_;
+  uint32_t highest_stream_id_ = 0;  // includes refused and ignored streams
+  uint32_t accepted_stream_id_ = 0;
+  uint32_t received_bytes_ = 0;  // since the last WINDOW_UPDATE for the connection
+  size_t header_bytes_ = 0;      // of the open streams' requests
   size_t queued_ = 0, queued_unary_ = 0;
   size_t held_ = 0;
   std::vector<Waiting> waiting_;  // complete unary calls and pages, while over_queue()
@@ -121,8 +125,9 @@ class H2Session final : public Session {
   bool may_measure_bandwidth_ = false;  // Data was sent since the client's last ping.
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool draining_ = false, final_goaway_ = false, closing_ = false, goaway_sent_ = false;
-  bool settings_said_ = false;
-  bool settings_changed_ = false;  // The client has sent SETTINGS since this side last sent headers.
+  bool goaway_received_ = false;
+  bool owes_bandwidth_ack_ = false;
+  size_t bandwidth_sample_ = 0;  // data that was sent since the last such acknowledgement
 };
 
 }  // namespace fairlead::net

@@ -22,7 +22,7 @@ void ServerOptions::fit_to_memory(uint64_t memory_bytes, int64_t streams) {
   constexpr uint64_t kBytesPerStream = 16 << 10, kPartialBytesMin = 16 << 20;
   connection_partial_bytes_max = std::max<uint64_t>({kPartialBytesMin, memory_bytes / 2, 4 * message_bytes_max});
   const uint64_t fitting = std::clamp<uint64_t>(memory_bytes / kBytesPerStream, concurrent_streams_max, INT32_MAX);
-  concurrent_streams_max = static_cast<uint32_t>(std::min<int64_t>(streams, static_cast<int64_t>(fitting)));
+  concurrent_streams_max = static_cast<uint32_t>(streams > 0 ? std::min<uint64_t>(streams, fitting) : fitting);
 }
 
 CallPool::~CallPool() {

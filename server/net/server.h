@@ -1,5 +1,5 @@
-// The server's front door. One port speaks gRPC (HTTP/2 with prior knowledge, RFC 9113, framed by
-// nghttp2), HTTP/1.1 and the raw protocols of its router: the first bytes of a connection decide.
+// The server's front door. One port speaks gRPC (HTTP/2 with prior knowledge, RFC 9113),
+// HTTP/1.1 and the raw protocols of its router: the first bytes of a connection decide.
 //
 // Turns: a session reads once per turn all that is ready, calls the methods at once, and writes
 // once at the end of the turn, from a turn hook. Register the node's own hook before making the

@@ -94,7 +94,7 @@ class Session {
 };
 
 constexpr size_t kFillBytes = 128 * 1024;  // what is in a connection's queue can no longer be overtaken
-constexpr size_t kTurnWriteBytesMax = 1024 * 1024;  // of one connection, so that it does not keep the others waiting
+constexpr size_t kTurnWriteBytesMax = 256 * 1024;  // of one connection, so that it does not keep the others waiting
 constexpr size_t kReadBufferBytes = 256 * 1024;     // one for all sessions of a thread
 constexpr io::Nanos kSweepInterval = io::kSecond;
 constexpr io::Nanos kLingerTimeout = 2 * io::kSecond;  // for the client to read our last words

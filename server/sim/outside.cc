@@ -18,7 +18,7 @@ uint64_t count = 0;
 const char* first_function = nullptr;
 void* first_caller = nullptr;
 
-// nghttp2's limiter of stream resets reads the clock for each reset; h2_session.cc sets its limit out of reach, so that
+// nghttp2's limiter of stream resets reads the clock, but applies only to servers. nghttp2 frames only for clients here, so
 // what it reads decides nothing.
 bool is_nghttp2(void* caller) {
   Dl_info info;

@@ -190,7 +190,8 @@ IoResult RealStream::writev(std::span<const std::string_view> parts) {
     message.msg_iovlen = count;
     ssize_t n;
     do {
-      n = sendmsg(fd_, &message, MSG_NOSIGNAL);
+      // send() is cheaper, because the kernel need not copy a header and a vector.
+      n = count == 1 ? send(fd_, vectors[0].iov_base, total, MSG_NOSIGNAL) : sendmsg(fd_, &message, MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
     if (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK) {
       result.error = io_error("write to " + peer_, errno);
