@@ -14,14 +14,16 @@ Status check_separator(const std::string& separator) {
 
 void add_quotas(const node::Quotas& quotas, const KeyView& view, std::string_view below, size_t limit,
                 fairleadpb::UsageResponse& response) {
-  std::multimap<double, fairleadpb::UsageResponse::Quota, std::greater<>> fullest;
+  // The key is the negated share of the quota that is used, and then the prefix.
+  std::map<std::pair<double, std::string_view>, fairleadpb::UsageResponse::Quota> fullest;
   quotas.for_each_prefix([&](const std::string& prefix, const mvcc::PrefixUsage::Usage& usage) {
     if (!prefix.starts_with(below) && !below.starts_with(prefix)) return;
     const node::QuotaRule& rule = quotas.rules()[usage.pattern];
     const double share = std::max(static_cast<double>(usage.bytes) / static_cast<double>(rule.bytes),
                                   static_cast<double>(usage.keys) / static_cast<double>(rule.keys));
-    if ((fullest.size() == limit && share <= fullest.rbegin()->first) || !view.may_read_all(prefix)) return;
-    auto& quota = fullest.emplace(share, fairleadpb::UsageResponse::Quota())->second;
+    const std::pair<double, std::string_view> rank(-share, prefix);
+    if ((fullest.size() == limit && rank > fullest.rbegin()->first) || !view.may_read_all(prefix)) return;
+    auto& quota = fullest[rank];
     quota.set_prefix(prefix.substr(0, kNameBytesMax));
     quota.set_bytes(usage.bytes);
     quota.set_keys(usage.keys);

@@ -121,6 +121,10 @@ Result<Limits> read_limits(const std::vector<YAML::Node>& documents) {
                       std::string(field) + " must be a list of at most " + std::to_string(kEntriesMax) + " entries");
     for (const YAML::Node& entry : list) RETURN_IF_ERROR(add(entry, enforced, limits));
   }
+  // A mapping in braces cannot have been cut off.
+  const auto is_list = [&](const char* field) { return root[field] && root[field].IsSequence(); };
+  if (root.Style() != YAML::EmitterStyle::Flow && !is_list("quotas") && !is_list("rateLimits"))
+    return invalid_argument("the file has no list of limits; for no limits, write \"quotas: []\"");
   std::ranges::sort(limits.quotas, {}, &node::QuotaRule::pattern);
   return limits;
 }

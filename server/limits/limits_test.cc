@@ -35,6 +35,8 @@ TEST(Limits, ErrorsSayWhatToChange) {
   for (const auto& [text, error] : std::initializer_list<std::pair<const char*, const char*>>{
            {"", "the file is empty"},
            {"# nothing", "the file is empty"},
+           {"quotas:", "no list of limits"},
+           {"mode: enforce", "no list of limits"},
            {"quotas: [", "invalid YAML"},
            {"- prefix: a", "expected a mapping"},
            {"quota: []", "line 1: unknown field \"quota\""},

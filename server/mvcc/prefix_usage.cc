@@ -5,7 +5,7 @@
 
 namespace fairlead::mvcc {
 namespace {
-constexpr size_t kEntryBytes = 128;  // the memory of a map entry, without a long prefix
+constexpr size_t kEntryBytes = 160;  // the memory of a map entry, without a long prefix
 }
 
 PrefixUsage::PrefixUsage(std::vector<std::string> patterns) : patterns_(std::move(patterns)), nodes_(1) {
@@ -30,6 +30,14 @@ PrefixUsage::PrefixUsage(std::vector<std::string> patterns) : patterns_(std::mov
     }
     nodes_[at].pattern = static_cast<uint32_t>(index);
   }
+  // A chain of nodes without a choice becomes one node with a label. Children come after their parent.
+  for (Node& node : nodes_) {
+    while (node.children.size() == 1 && node.wildcard == 0 && !node.pattern) {
+      std::string label = std::move(node.label) + node.bytes;
+      node = std::exchange(nodes_[node.children.front()], {});
+      node.label = std::move(label);
+    }
+  }
 }
 
 const std::vector<PrefixUsage::Match>& PrefixUsage::matches(std::string_view key) const {
@@ -43,6 +51,9 @@ const std::vector<PrefixUsage::Match>& PrefixUsage::matches(std::string_view key
 void PrefixUsage::walk(uint32_t node, std::string_view key, size_t at) const {
   while (true) {
     const Node& here = nodes_[node];
+    examined_ = std::max(examined_, at + here.label.size());
+    if (!here.label.empty() && !key.substr(at).starts_with(here.label)) return;
+    at += here.label.size();
     if (here.pattern && std::ranges::find(matches_, at, &Match::prefix_size) == matches_.end())
       matches_.push_back({at, *here.pattern});
     examined_ = std::max(examined_, at + (here.bytes.empty() ? 0 : 1));
@@ -62,31 +73,57 @@ void PrefixUsage::walk(uint32_t node, std::string_view key, size_t at) const {
   }
 }
 
-void PrefixUsage::add(std::string_view key, int64_t bytes, int64_t keys) {
-  if (!cached_head_ || !key.starts_with(*cached_head_)) {
-    cached_.clear();
-    for (const Match& match : matches(key)) {
-      const std::string_view prefix = key.substr(0, match.prefix_size);
-      auto entry = prefixes_.lower_bound(prefix);
-      if (entry == prefixes_.end() || entry->first != prefix) {
-        entry = prefixes_.emplace_hint(entry, prefix, Usage{.pattern = match.pattern});
-        memory_bytes_ += kEntryBytes + prefix.size();
-      }
-      cached_.push_back(entry);
+const std::vector<PrefixUsage::Prefix*>& PrefixUsage::prefixes_of(std::string_view key) {
+  if (cached_head_ && key.starts_with(*cached_head_)) return cached_;
+  cached_.clear();
+  for (const Match& match : matches(key)) {
+    const std::string_view prefix = key.substr(0, match.prefix_size);
+    auto entry = prefixes_.find(prefix);
+    if (entry == prefixes_.end()) {
+      entry = prefixes_.emplace(prefix, Usage{.pattern = match.pattern}).first;
+      memory_bytes_ += kEntryBytes + prefix.size();
     }
-    if (examined_ <= key.size())
-      cached_head_ = key.substr(0, examined_);
-    else
-      cached_head_.reset();
+    cached_.push_back(&*entry);
   }
-  for (const Prefixes::iterator entry : cached_) {
-    entry->second.keys += keys;
-    entry->second.bytes += bytes;
-    if (entry->second.bytes > 0) continue;
-    memory_bytes_ -= kEntryBytes + entry->first.size();
-    prefixes_.erase(entry);
+  if (examined_ <= key.size())
+    cached_head_ = key.substr(0, examined_);
+  else
     cached_head_.reset();
+  return cached_;
+}
+
+void PrefixUsage::add(std::string_view key, int64_t bytes, int64_t keys) {
+  for (Prefix* prefix : prefixes_of(key)) {
+    Usage& usage = prefix->second;
+    usage.keys += keys;
+    usage.bytes += bytes;
+    if (keys < 0) usage.recreations = std::min(usage.recreations - keys, usage.reserved.updates);
+    erase_if_unused(*prefix);
   }
+}
+
+void PrefixUsage::Reservation::add(const Reservation& other) {
+  bytes += other.bytes;
+  new_keys += other.new_keys;
+  updates += other.updates;
+  largest_put = std::max(largest_put, other.largest_put);
+}
+
+void PrefixUsage::release(Prefix& prefix, const Reservation& reservation) {
+  Reservation& total = prefix.second.reserved;
+  total.bytes -= reservation.bytes;
+  total.new_keys -= reservation.new_keys;
+  total.updates -= reservation.updates;
+  total.largest_put = std::min(total.largest_put, total.bytes);  // remains an upper bound
+  prefix.second.recreations = std::min(prefix.second.recreations, total.updates);
+  erase_if_unused(prefix);
+}
+
+void PrefixUsage::erase_if_unused(const Prefix& prefix) {
+  if (prefix.second.bytes > 0 || prefix.second.reserved.bytes > 0) return;
+  memory_bytes_ -= kEntryBytes + prefix.first.size();
+  prefixes_.erase(prefixes_.find(prefix.first));
+  cached_head_.reset();
 }
 
 }  // namespace fairlead::mvcc

@@ -17,7 +17,7 @@ fairlead_test(node_test
   SOURCES change_feed_test.cc group_commit_test.cc snapshot_catch_up_test.cc
   SOURCES snapshot_install_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc
     repair_test.cc space_test.cc stages_test.cc start_guard_test.cc v2_store_test.cc
-  SOURCES auth_test.cc failover_test.cc fairness_test.cc memory_test.cc import_test.cc
+  SOURCES auth_test.cc failover_test.cc fairness_test.cc memory_test.cc import_test.cc quotas_test.cc
   DEPS node_test_cluster)
 fairlead_test(autocompact_test SOURCES autocompact_test.cc DEPS fairlead_node fairlead_io_sim)
 fairlead_precompile(fairlead_node server/node/replica.h)

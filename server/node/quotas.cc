@@ -1,6 +1,7 @@
 #include "server/node/quotas.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace fairlead::node {
@@ -8,6 +9,7 @@ namespace {
 
 constexpr int64_t kRevisionBytes = 32;  // what the keyspace counts for a revision, besides its key and value
 constexpr io::Nanos kLogInterval = 10 * io::kSecond;
+constexpr size_t kSpareWritesMax = 1024;
 constexpr size_t kLoggedPrefixBytes = 512;
 // kube-apiserver writes this key before it compacts, so rejecting it would prevent the way out.
 constexpr std::string_view kCompactionKey = "compact_rev_key";
@@ -21,10 +23,10 @@ std::vector<std::string> patterns_of(const Rules& rules) {
 }
 
 template <typename Demands>
-auto& demand_for(Demands& demands, std::string_view prefix, size_t rule) {
+auto& demand_for(Demands& demands, mvcc::PrefixUsage::Prefix* prefix) {
   for (auto& demand : demands)
     if (demand.prefix == prefix) return demand;
-  return demands.emplace_back(typename Demands::value_type{{}, std::string(prefix), rule});
+  return demands.emplace_back(typename Demands::value_type{{}, prefix});
 }
 
 }  // namespace
@@ -32,6 +34,7 @@ auto& demand_for(Demands& demands, std::string_view prefix, size_t rule) {
 void Quotas::set_rules(std::vector<QuotaRule> rules) {
   next_rules_ = std::move(rules);
   if (next_rules_.empty()) {
+    for (Write& write : pending_) write.demands.clear();
     usage_.reset();
     next_usage_.reset();
     rules_.clear();
@@ -58,6 +61,7 @@ bool Quotas::continue_count(size_t keys_max) {
   if (replica_.keyspace().unloaded()) return false;
   replica_.keyspace().count_usage(*next_usage_, keys_max);
   if (!next_usage_->is_complete()) return true;
+  move_reservations(*next_usage_);
   usage_ = std::move(next_usage_);
   usage_is_outdated_ = false;
   track_usage();
@@ -91,100 +95,142 @@ void Quotas::for_each_prefix(const Visitor& visit) const {
 }
 
 bool Quotas::check(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done) {
-  Demands demands;
-  if (const auto* put = std::get_if<mvcc::PutRequest>(&command)) add_demands(*put, demands);
-  if (const auto* txn = std::get_if<mvcc::TxnRequest>(&command)) add_demands(*txn, demands);
   const state::State& state = replica_.state();
-  if (demands.empty() || !state.replication().primary() || replica_.gated) return true;
+  if (!state.replication().primary() || replica_.gated) return true;
+  if (spare_.empty()) spare_.emplace_back();
+  const auto write = spare_.begin();
+  Demands& demands = write->demands;
+  reserve(command, Lookup::kOnlyForKeyQuotas, demands);
+  if (demands.empty()) return true;
   // A write that will be denied must neither reveal nor reserve another user's quota.
-  if (state.auth().enabled() && !state.auth().check(state.identity(caller), command, state.keyspace()).is_ok())
+  if (state.auth().enabled() && !state.auth().check(state.identity(caller), command, state.keyspace()).is_ok()) {
+    release(demands);
     return true;
+  }
+  if (std::ranges::any_of(demands, [this](const Demand& demand) {
+        const mvcc::PrefixUsage::Usage& usage = demand.prefix->second;
+        return usage.bytes + usage.reserved.bytes > rules_[usage.pattern].bytes;
+      })) {
+    release(demands);
+    reserve(command, Lookup::kAlways, demands);
+  }
 
-  for (Demand& demand : demands) {
-    if (!exceeds_quota(demand) || !rules_[demand.rule].enforced) continue;
+  for (const Demand& demand : demands) {
+    if (!exceeds_quota(demand) || !rules_[demand.prefix->second.pattern].enforced) continue;
     ++replica_.stats.proposals_failed;
-    replica_.post([this, prefix = std::move(demand.prefix), done = std::move(done)] {
+    replica_.post([this, prefix = demand.prefix->first, done = std::move(done)] {
       exceeded_prefix_ = prefix;
       done(state::err_no_space().with_reason(kReasonPrefixQuota), nullptr);
       exceeded_prefix_.clear();
     });
+    release(demands);
     return false;
   }
-  add_pending(demands, 1);
-  done = [this, demands = std::move(demands), done = std::move(done)](const Status& status,
-                                                                      const mvcc::ApplyResult* result) {
-    add_pending(demands, -1);
-    done(status, result);
-  };
+  pending_.splice(pending_.end(), spare_, write);
+  write->done = std::exchange(done, [this, write](const Status& status, const mvcc::ApplyResult* result) {
+    release(write->demands);
+    const ApplyDone original = std::exchange(write->done, nullptr);
+    spare_.splice(spare_.begin(), pending_, write);
+    if (spare_.size() > kSpareWritesMax) spare_.pop_back();
+    original(status, result);
+  });
   return true;
 }
 
-void Quotas::add_demands(const mvcc::PutRequest& put, Demands& demands) const {
-  const std::vector<mvcc::PrefixUsage::Match>& matches = usage_->matches(put.key);
-  if (matches.empty() || put.key == kCompactionKey) return;
-  const mvcc::Keyspace& keyspace = replica_.state().keyspace();
-  const std::optional<mvcc::Position> current = keyspace.position_at(put.key, keyspace.revision());
-  const int64_t bytes = put.ignore_value && current ? static_cast<int64_t>(keyspace.record_bytes(put.key, *current))
-                                                    : std::ssize(put.key) + std::ssize(put.value) + kRevisionBytes;
-  for (const auto& [prefix_size, rule] : matches) {
-    Demand& demand = demand_for(demands, put.key.substr(0, prefix_size), rule);
-    demand.bytes += bytes;
-    demand.keys += current ? 0 : 1;
+void Quotas::reserve(const mvcc::Command& command, Lookup lookup, Demands& demands) {
+  if (const auto* put = std::get_if<mvcc::PutRequest>(&command)) add_demands(*put, lookup, demands);
+  if (const auto* txn = std::get_if<mvcc::TxnRequest>(&command)) add_demands(*txn, lookup, demands);
+  for (const Demand& demand : demands) demand.prefix->second.reserved.add(demand);
+}
+
+void Quotas::release(Demands& demands) {
+  for (const Demand& demand : demands) usage_->release(*demand.prefix, demand);
+  demands.clear();
+}
+
+// A reservation is dropped if the new rules do not have its prefix.
+void Quotas::move_reservations(mvcc::PrefixUsage& to) {
+  for (Write& write : pending_) {
+    for (const Demand& old : std::exchange(write.demands, {})) {
+      for (mvcc::PrefixUsage::Prefix* prefix : to.prefixes_of(old.prefix->first)) {
+        if (prefix->first != old.prefix->first) {
+          to.release(*prefix, {});
+          continue;
+        }
+        write.demands.emplace_back(old).prefix = prefix;
+        prefix->second.reserved.add(old);
+        prefix->second.recreations = old.prefix->second.recreations;
+      }
+    }
+  }
+}
+
+void Quotas::add_demands(const mvcc::PutRequest& put, Lookup lookup, Demands& demands) {
+  if (put.key == kCompactionKey) return;
+  const auto& prefixes = usage_->prefixes_of(put.key);
+  const auto limits_keys = [this](const auto* prefix) { return rules_[prefix->second.pattern].keys != INT64_MAX; };
+  int64_t bytes = std::ssize(put.key) + std::ssize(put.value) + kRevisionBytes;
+  bool is_new = false;
+  if (lookup == Lookup::kAlways || put.ignore_value || std::ranges::any_of(prefixes, limits_keys)) {
+    const mvcc::Keyspace& keyspace = replica_.state().keyspace();
+    const std::optional<mvcc::Position> current = keyspace.position_at(put.key, keyspace.revision());
+    if (put.ignore_value && current)
+      bytes = std::max(bytes, static_cast<int64_t>(keyspace.record_bytes(put.key, *current)));
+    is_new = !current;
+  }
+  for (mvcc::PrefixUsage::Prefix* prefix : prefixes) {
+    Demand& demand = demand_for(demands, prefix);
+    // A pending put may enlarge the value that this one keeps.
+    demand.bytes += put.ignore_value ? std::max(bytes, prefix->second.reserved.largest_put) : bytes;
+    demand.largest_put = std::max(demand.largest_put, bytes);
+    ++(is_new ? demand.new_keys : demand.updates);
+  }
+}
+
+void Quotas::add_demands(const std::vector<mvcc::RequestOp>& ops, Lookup lookup, Demands& demands) {
+  for (const mvcc::RequestOp& op : ops) {
+    if (const auto* put = std::get_if<mvcc::PutRequest>(&op.op)) add_demands(*put, lookup, demands);
+    if (const auto* nested = std::get_if<mvcc::TxnRequest>(&op.op)) add_demands(*nested, lookup, demands);
   }
 }
 
 // It is not known yet which branch will run, so each prefix must have room for either.
-void Quotas::add_demands(const mvcc::TxnRequest& txn, Demands& demands) const {
+void Quotas::add_demands(const mvcc::TxnRequest& txn, Lookup lookup, Demands& demands) {
   Demands larger, other;
-  for (const auto& [ops, out] : {std::pair{&txn.success, &larger}, std::pair{&txn.failure, &other}}) {
-    for (const mvcc::RequestOp& op : *ops) {
-      if (const auto* put = std::get_if<mvcc::PutRequest>(&op.op)) add_demands(*put, *out);
-      if (const auto* nested = std::get_if<mvcc::TxnRequest>(&op.op)) add_demands(*nested, *out);
-    }
-  }
+  add_demands(txn.failure, lookup, other);
+  if (other.empty()) return add_demands(txn.success, lookup, demands);
+  add_demands(txn.success, lookup, larger);
   for (const Demand& one : other) {
-    Demand& demand = demand_for(larger, one.prefix, one.rule);
+    Demand& demand = demand_for(larger, one.prefix);
     demand.bytes = std::max(demand.bytes, one.bytes);
-    demand.keys = std::max(demand.keys, one.keys);
+    demand.new_keys = std::max(demand.new_keys, one.new_keys);
+    demand.updates = std::max(demand.updates, one.updates);
+    demand.largest_put = std::max(demand.largest_put, one.largest_put);
   }
-  if (demands.empty()) return demands.swap(larger);
-  for (const Demand& one : larger) {
-    Demand& demand = demand_for(demands, one.prefix, one.rule);
-    demand.bytes += one.bytes;
-    demand.keys += one.keys;
-  }
+  for (const Demand& one : larger) demand_for(demands, one.prefix).add(one);
 }
 
-// Updates may exceed the quota by a quarter, because Kubernetes must update an object with finalizers to delete it.
+// The demand must be reserved already. Updates may exceed the quota by a quarter, because Kubernetes must update an
+// object with finalizers to delete it.
 bool Quotas::exceeds_quota(const Demand& demand) {
-  Amount used;
-  if (const auto stored = usage_->prefixes().find(demand.prefix); stored != usage_->prefixes().end())
-    used = {stored->second.bytes, stored->second.keys};
-  if (const auto pending = pending_.find(demand.prefix); pending != pending_.end())
-    used = {used.bytes + pending->second.bytes, used.keys + pending->second.keys};
-  Rule& rule = rules_[demand.rule];
-  const bool too_many_keys = demand.keys > 0 && used.keys + demand.keys > rule.keys;
-  if (!too_many_keys && used.bytes + demand.bytes - (demand.keys > 0 ? 0 : rule.bytes / 4) <= rule.bytes) return false;
+  const auto& [prefix, usage] = *demand.prefix;
+  const int64_t bytes = usage.bytes + usage.reserved.bytes,
+                keys = usage.keys + usage.reserved.new_keys + usage.recreations;
+  Rule& rule = rules_[usage.pattern];
+  const bool too_many_keys = demand.new_keys > 0 && keys > rule.keys;
+  if (!too_many_keys && bytes - (demand.new_keys > 0 ? 0 : rule.bytes / 4) <= rule.bytes) return false;
 
   ++rule.exceeded;
   if (replica_.now() < rule.next_log) return true;
   rule.next_log = replica_.now() + kLogInterval;
-  replica_.logger().warn(rule.enforced ? "rejected a write because its prefix has reached its quota"
-                                       : "accepted a write above the quota of its prefix, because the mode is report",
-                         {{"prefix", std::string_view(demand.prefix).substr(0, kLoggedPrefixBytes)},
-                          {"quota", rule.pattern},
-                          {too_many_keys ? "used-keys" : "used-bytes", too_many_keys ? used.keys : used.bytes},
-                          {too_many_keys ? "quota-keys" : "quota-bytes", too_many_keys ? rule.keys : rule.bytes}});
+  replica_.logger().warn(
+      rule.enforced ? "rejected a write because its prefix has reached its quota"
+                    : "accepted a write above the quota of its prefix, because the mode is report",
+      {{"prefix", std::string_view(prefix).substr(0, kLoggedPrefixBytes)},
+       {"quota", rule.pattern},
+       {too_many_keys ? "used-keys" : "used-bytes", too_many_keys ? keys - demand.new_keys : bytes - demand.bytes},
+       {too_many_keys ? "quota-keys" : "quota-bytes", too_many_keys ? rule.keys : rule.bytes}});
   return true;
-}
-
-void Quotas::add_pending(const Demands& demands, int sign) {
-  for (const Demand& demand : demands) {
-    const auto entry = pending_.try_emplace(demand.prefix).first;
-    entry->second.keys += sign * demand.keys;
-    entry->second.bytes += sign * demand.bytes;
-    if (entry->second.bytes == 0) pending_.erase(entry);
-  }
 }
 
 }  // namespace fairlead::node

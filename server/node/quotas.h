@@ -2,7 +2,7 @@
 // only this member's settings, state and pending writes. It raises no alarm.
 #pragma once
 
-#include <map>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -48,19 +48,20 @@ class Quotas {
   const std::string& exceeded_prefix() const { return exceeded_prefix_; }
 
   const std::vector<Rule>& rules() const { return rules_; }
-  // Visits each prefix that has data or a rule of its own. Usage::pattern is an index into rules().
+  // Visits each prefix that has data or a rule of its own, in any order. Usage::pattern is an index into rules().
   void for_each_prefix(const Visitor& visit) const;
 
  private:
-  struct Amount {
-    int64_t bytes = 0;
-    int64_t keys = 0;  // new keys
-  };
-  struct Demand : Amount {
-    std::string prefix;
-    size_t rule = 0;
+  struct Demand : mvcc::PrefixUsage::Reservation {
+    mvcc::PrefixUsage::Prefix* prefix = nullptr;  // an entry of usage_
   };
   using Demands = std::vector<Demand>;  // one for each prefix
+  struct Write {
+    Demands demands;
+    ApplyDone done;
+  };
+  // Looking a key up is the most expensive step, and is needless for a prefix that is below a quota on bytes alone.
+  enum class Lookup : uint8_t { kOnlyForKeyQuotas, kAlways };
 
   void start_count();
   bool continue_count(size_t keys_max);
@@ -68,10 +69,13 @@ class Quotas {
   void activate(std::vector<QuotaRule> rules);
 
   bool check(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done);
-  void add_demands(const mvcc::PutRequest& put, Demands& demands) const;
-  void add_demands(const mvcc::TxnRequest& txn, Demands& demands) const;
+  void reserve(const mvcc::Command& command, Lookup lookup, Demands& demands);
+  void release(Demands& demands);
+  void move_reservations(mvcc::PrefixUsage& to);
+  void add_demands(const mvcc::PutRequest& put, Lookup lookup, Demands& demands);
+  void add_demands(const mvcc::TxnRequest& txn, Lookup lookup, Demands& demands);
+  void add_demands(const std::vector<mvcc::RequestOp>& ops, Lookup lookup, Demands& demands);
   bool exceeds_quota(const Demand& demand);
-  void add_pending(const Demands& demands, int sign);
 
   Replica& replica_;
   std::vector<Rule> rules_;
@@ -79,7 +83,8 @@ class Quotas {
   bool usage_is_outdated_ = false;            // It was counted before a snapshot replaced the state.
   std::vector<QuotaRule> next_rules_;
   std::unique_ptr<mvcc::PrefixUsage> next_usage_;  // null unless a count is in progress
-  std::map<std::string, Amount> pending_;          // this member's unapplied writes, by prefix
+  std::list<Write> pending_;                       // this member's unapplied writes, whose demands are reserved
+  std::list<Write> spare_;                         // kept for reuse, so that a write needs no allocation
   std::string exceeded_prefix_;
 };
 
