@@ -1,6 +1,8 @@
 #include "server/audit/line.h"
 
+#include <algorithm>
 #include <array>
+#include <charconv>
 #include <map>
 #include <utility>
 
@@ -9,6 +11,20 @@
 #include "base/url.h"
 
 namespace fairlead::audit {
+namespace {
+
+bool needs_escapes(std::string_view bytes) {
+  static constexpr auto kIsSpecial = [] {
+    std::array<uint8_t, 256> table{};
+    for (size_t c = 0; c < table.size(); ++c) table[c] = c < ' ' || c > '~' || c == '"' || c == '\\';
+    return table;
+  }();
+  uint8_t found = 0;
+  for (const char c : bytes) found |= kIsSpecial[static_cast<uint8_t>(c)];
+  return found != 0;
+}
+
+}  // namespace
 
 Result<Events> parse_events(std::string_view names) {
   const std::map<std::string, Events> known = {{"writes", kWrites},
@@ -29,9 +45,19 @@ Result<Events> parse_events(std::string_view names) {
   return events;
 }
 
+// A line has about 50 parts, and std::string::append() would be a library call for each.
+template <typename... Parts>
+[[gnu::always_inline]] inline void Line::append(const Parts&... parts) {
+  const size_t size = size_ + (std::string_view(parts).size() + ...);
+  if (size > buffer_.size()) buffer_.resize(2 * size);
+  char* out = buffer_.data() + std::exchange(size_, size);
+  ((out += std::string_view(parts).copy(out, std::string_view::npos)), ...);
+}
+
 void Line::begin(int64_t unix_ms, std::string_view user, std::string_view address, std::string_view operation) {
   if (std::exchange(time_ms_, unix_ms) != unix_ms) time_ = format_rfc3339(Timestamp::from_ms(unix_ms), 3);
-  text_.assign(R"({"time":")").append(time_).push_back('"');
+  size_ = 0;
+  append(R"({"time":")", time_, "\"");
   append_text("user", user);
   append_text("address", address);
   append_text("operation", operation);
@@ -44,60 +70,52 @@ void Line::text(std::string_view name, std::string_view bytes) {
 
 void Line::number(std::string_view name, int64_t value) {
   end_keys();
-  append_name(name);
-  text_ += std::to_string(value);
+  std::array<char, 20> digits{};
+  append(",\"", name, "\":", std::string_view(digits.data(), std::to_chars(digits.begin(), digits.end(), value).ptr));
 }
 
 void Line::key(std::string_view operation, std::string_view key, std::string_view range_end) {
-  if (text_.size() >= kKeysBytesMax) {
+  if (size_ >= kKeysBytesMax) {
     ++keys_omitted_;
     return;
   }
-  text_.append(std::exchange(in_keys_, true) ? "," : R"(,"keys":[)").append(R"({"op":")").append(operation);
-  text_.push_back('"');
+  std::exchange(in_keys_, true) ? append(",") : append(R"(,"keys":[)");
+  append(R"({"op":")", operation, "\"");
   append_text("key", key);
   if (!range_end.empty()) append_text("range_end", range_end);
-  text_.push_back('}');
+  append("}");
 }
 
 void Line::outcome(Outcome outcome) {
-  constexpr std::array kNames = {"ok", "denied", "failed", "unknown"};
+  constexpr std::array<std::string_view, 4> kNames = {"ok", "denied", "failed", "unknown"};
   text("result", kNames.at(static_cast<size_t>(outcome)));
 }
 
 void Line::changed(int64_t revision, uint64_t timeline) {
   number("revision", revision);
-  text_ += kChangedField;
-  append_text("timeline", hex(timeline));
+  append(kChangedField, R"(,"timeline":")", hex(timeline), "\"");
 }
 
 std::string_view Line::finish() {
   end_keys();
-  return text_ += "}\n";
+  append("}\n");
+  return {buffer_.data(), size_};
 }
 
 void Line::end_keys() {
-  if (std::exchange(in_keys_, false)) text_.push_back(']');
-  if (keys_omitted_ == 0) return;
-  append_name("keys_omitted");
-  text_ += std::to_string(std::exchange(keys_omitted_, 0));
-}
-
-void Line::append_name(std::string_view name, std::string_view suffix) {
-  text_.append(",\"").append(name).append(suffix).append("\":");
+  if (std::exchange(in_keys_, false)) append("]");
+  if (keys_omitted_ > 0) number("keys_omitted", std::exchange(keys_omitted_, 0));
 }
 
 void Line::append_text(std::string_view name, std::string_view bytes) {
   const std::string_view shown = bytes.substr(0, kTextBytesMax);
-  append_name(name);
-  append_json_string(text_, shown);
-  if (!is_utf8(shown)) {
-    append_name(name, "_base64");
-    append_json_string(text_, base64(shown));
+  if (needs_escapes(shown)) {
+    append(",\"", name, "\":", json_string(shown));
+    if (!is_utf8(shown)) append(",\"", name, R"(_base64":")", base64(shown), "\"");
+  } else {
+    append(",\"", name, R"(":")", shown, "\"");
   }
-  if (shown.size() == bytes.size()) return;
-  append_name(name, "_bytes");
-  text_ += std::to_string(bytes.size());
+  if (shown.size() < bytes.size()) append(",\"", name, "_bytes\":", std::to_string(bytes.size()));
 }
 
 }  // namespace fairlead::audit

@@ -37,10 +37,12 @@ class Line {
 
  private:
   void end_keys();
-  void append_name(std::string_view name, std::string_view suffix = {});
+  template <typename... Parts>
+  void append(const Parts&... parts);
   void append_text(std::string_view name, std::string_view bytes);
 
-  std::string text_;
+  std::string buffer_;  // The line is its first size_ bytes.
+  size_t size_ = 0;
   bool in_keys_ = false;
   int64_t keys_omitted_ = 0;
   int64_t time_ms_ = -1;

@@ -84,6 +84,8 @@ void Log::write() {
   if (batch_ || (buffer_.empty() && gap_lines_ == 0)) return;
   batch_ = std::make_shared<Batch>();
   batch_->lines.swap(buffer_);
+  // The next batch will probably be as large, and growing the buffer would copy it several times.
+  buffer_.reserve(std::min(batch_->lines.size(), kBatchBytes) / 4 * 5);
   batch_->gap_lines = gap_lines_;
   batch_->lock = lock_;
   if (gap_lines_ > 0) {
