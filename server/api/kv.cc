@@ -261,16 +261,24 @@ void KvService::range(net::CallRef call, const Bytes& in) {
     return call->reply(reply);
   }
   std::function<bool()> wanted;
-  if (!request.range_end.empty()) wanted = [call] { return !call->done(); };
+  std::shared_ptr<node::EncodedPages> pages;
+  if (!request.range_end.empty()) {
+    wanted = [call] { return !call->done(); };
+    pages = std::make_shared<node::EncodedPages>(node::EncodedPages{encode_range_chunk, {}});
+  }
   node_.reads().range_later(
       *who, in, request,
-      [this, call](const Status& status, const mvcc::RangeResult* result) {
+      [this, call, pages](const Status& status, const mvcc::RangeResult* result) {
         if (!status.is_ok()) return call->finish(status);
         if (!can_encode(node_.reads(), value_bytes(*result))) return call->finish(node::err_too_many_requests());
-        if (!goes_in_pieces(*result)) return call->reply(encode_range_response(header(result->revision), *result));
-        call->reply(std::span<const Bytes>(encode_range_pieces(header(result->revision), *result)));
+        const Pieces keys = pages ? std::move(pages->pieces) : Pieces();
+        if (keys.empty() && !goes_in_pieces(*result))
+          return call->reply(encode_range_response(header(result->revision), *result));
+        Pieces response = encode_range_pieces(header(result->revision), *result);
+        response.insert(response.begin() + 1, keys.begin(), keys.end());  // The first piece is the header.
+        call->reply(std::span<const Bytes>(response));
       },
-      std::move(wanted), client_of(*call, *who));
+      std::move(wanted), client_of(*call, *who), pages.get());
 }
 
 void KvService::put(net::CallRef call, const Bytes& in) {

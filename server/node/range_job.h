@@ -23,6 +23,7 @@ struct Reads::Job {
   ReadBudget::Reservation reservation;
   size_t cold_bytes = 0;
   size_t paged_bytes = 0;    // of the pages collected so far
+  size_t paged_keys = 0;
   size_t refused_bytes = 0;  // not 0: the job has to wait for so much
 
   void drop_cold() {

@@ -29,6 +29,14 @@ void ReadBarrier::wait(Done ready) {
   new_reads_.push_back(std::move(ready));
 }
 
+bool ReadBarrier::is_needless() const {
+  const raft::Raft& raft = *replica_.raft;
+  const state::State& state = replica_.state();
+  return raft.config().voters.size() == 1 && raft.is_leader() && raft.config().is_voter(replica_.id()) &&
+         state.applied() == raft.commit() && state.applied_term() == raft.term() &&
+         state.configuration() == raft.config() && check_role({}, false).is_ok();
+}
+
 void ReadBarrier::confirm_leader(Done done) {
   if (replica_.stopping) return replica_.post([done = std::move(done)] { done(err_stopped()); });
   const ReadId id = replica_.raft->read();

@@ -18,6 +18,9 @@ class ReadBarrier {
 
   // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
+  // Returns true if a linearizable read may be served at once, because this member is the only voter of a primary and
+  // has applied all committed entries, including one of its own term.
+  bool is_needless() const;
   // Like wait(), but `done` runs as soon as a quorum has confirmed the leader, whatever has been applied.
   void confirm_leader(Done done);
   // Adds the check of the cluster's role to the result of a wait() for a client's read.

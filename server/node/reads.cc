@@ -12,7 +12,7 @@ constexpr uint32_t kReadsPerTiming = 16;
 constexpr size_t kNeverFits = SIZE_MAX;  // a special value of Job::refused_bytes
 constexpr size_t kSampleRecords = 8;
 constexpr size_t kFetchBatchBytes = 4 << 20;
-constexpr size_t kWorkPerIteration = 2 << 20;
+constexpr size_t kWorkPerIteration = 1 << 20;
 constexpr size_t kPageWork = 1 << 20;
 constexpr size_t kKeyWork = 512;  // A key takes about as much time as this many bytes of values.
 
@@ -78,7 +78,8 @@ void Reads::before_state_replaced() {
 std::optional<Status> Reads::range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                        mvcc::RangeResult& result) {
   point_missing_.clear();
-  if (!request.serializable || !request.range_end.empty() || replica_.stopping) return std::nullopt;
+  if (!request.range_end.empty() || replica_.stopping) return std::nullopt;
+  if (!request.serializable && !barrier_.is_needless()) return std::nullopt;
   std::optional<Status> status = read_point(caller, request, result);
   if (status) replica_.observe_request(state::kOpRange, status->is_ok(), replica_.now());
   return status;
@@ -103,16 +104,17 @@ std::optional<Status> Reads::read_point(const state::Caller& caller, const mvcc:
 void Reads::range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                   std::function<bool()> wanted) {
   mvcc::RangeResult result;
-  if (std::optional<Status> status = range_now(caller, request, result))
+  // Callers expect a linearizable read to complete later.
+  if (std::optional<Status> status = request.serializable ? range_now(caller, request, result) : std::nullopt)
     return done(*status, status->is_ok() ? &result : nullptr);
   range_later(caller, std::move(owner), request, std::move(done), std::move(wanted));
 }
 
 void Reads::range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
-                        std::function<bool()> wanted, const ClientId& client) {
+                        std::function<bool()> wanted, const ClientId& client, EncodedPages* pages) {
   bool local = request.serializable && !replica_.install.switching;
   RangeCall* call = acquire_range_call();
-  *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now(), client};
+  *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now(), client, pages};
   if (!local)
     return barrier_.wait([this, call](const Status& status) {
       serve_range(call, barrier_.check_role(status, call->request.serializable));
@@ -245,13 +247,18 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
   job->drop_cold();
   if (job->sink) return stream_page(std::move(job), std::move(page));
   job->paged_bytes += memory_of(page.kvs);
-  mvcc::KeyValues& all = job->result.kvs;
-  std::move(page.kvs.items.begin(), page.kvs.items.end(), std::back_inserter(all.items));
-  std::move(page.kvs.holds.begin(), page.kvs.holds.end(), std::back_inserter(all.holds));
-  if (size_t keys = all.items.size(); keys > 1) {
+  job->paged_keys += page.kvs.items.size();
+  if (size_t keys = job->paged_keys; keys > 1) {
     size_t keys_left = job->keys_expected - std::min(keys, job->keys_expected);
     if (!admit(*job, job->paged_bytes, job->paged_bytes + job->paged_bytes / keys * keys_left))
       return defer_range(std::move(job));
+  }
+  mvcc::KeyValues& all = job->result.kvs;
+  std::move(page.kvs.items.begin(), page.kvs.items.end(), std::back_inserter(all.items));
+  std::move(page.kvs.holds.begin(), page.kvs.holds.end(), std::back_inserter(all.holds));
+  if (job->pages && !mvcc::needs_whole(job->request)) {
+    std::ranges::move(job->pages->encode(job->result), std::back_inserter(job->pages->pieces));
+    job->result = {};
   }
   if (!job->cursor->done()) return continue_with_next_page(std::move(job));
   // Permissions may have changed since the first page.
@@ -441,7 +448,7 @@ void Reads::wait_for_budget(Job& job, bool paged, const std::function<bool()>& w
   release(job);
   job.cold = {};
   job.unfetched = std::vector<mvcc::Position>();
-  job.cold_bytes = job.paged_bytes = 0;
+  job.cold_bytes = job.paged_bytes = job.paged_keys = 0;
   if (job.refused_bytes == kNeverFits) {
     count_too_large();
     return resume(err_response_too_large());
@@ -456,6 +463,7 @@ void Reads::defer_range(std::shared_ptr<RangeJob> job) {
   job->cursor.reset();
   job->pin = {};
   job->result = {};
+  if (job->pages) job->pages->pieces.clear();
   wait_for_budget(*job, job->paged, job->wanted,
                   [this, job](const Status& s) { s.is_ok() ? run_range(job) : finish_range_job(job, s); });
 }

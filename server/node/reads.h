@@ -32,6 +32,12 @@ constexpr size_t kRangeCallsKept = 4096;   // finished RangeCall objects kept fo
 using RangeDone = std::function<void(const Status& status, const mvcc::RangeResult* result)>;
 using TxnReadDone = std::function<void(const Status& status, const mvcc::TxnResult* result)>;
 
+// The keys of a large range, which are encoded page by page so that no loop iteration has to encode them all.
+struct EncodedPages {
+  std::vector<Bytes> (*encode)(const mvcc::RangeResult& page) = nullptr;
+  std::vector<Bytes> pieces;
+};
+
 // Receives the results of open_range(). It is never called synchronously.
 class RangeSink {
  public:
@@ -83,8 +89,9 @@ class Reads {
   // returns nullopt, call range_later() in the same loop iteration.
   std::optional<Status> range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                   mvcc::RangeResult& result);
+  // With `pages`, which `done` must keep alive, the keys are either there or in the result.
   void range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
-                   std::function<bool()> wanted = {}, const ClientId& client = {});
+                   std::function<bool()> wanted = {}, const ClientId& client = {}, EncodedPages* pages = nullptr);
   // Combines range_now() and range_later(). `wanted`, if set, is checked between pages to stop a canceled read.
   void range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
              std::function<bool()> wanted = {});
@@ -127,6 +134,7 @@ class Reads {
     std::function<bool()> wanted;
     io::Nanos since = 0;  // start of the call; unused for streams, whose duration depends on the client
     ClientId sender = {};
+    EncodedPages* pages = nullptr;
   };
   struct Job;
   struct RangeJob;

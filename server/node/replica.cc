@@ -18,9 +18,10 @@ std::string Replica::name_of(MemberId id) const {
 void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.guard(std::move(closure))); }
 
 io::TimerId Replica::after_about(io::Nanos delay, std::function<void()> closure) {
-  const io::Nanos past_tick = (now() + delay - last_tick) % config.heartbeat_interval;
+  const int ticks_per_wakeup = state().members().size() == 1 ? 2 : 1;  // see Node::schedule_tick()
+  const io::Nanos past_tick = (now() + delay - last_tick) % (ticks_per_wakeup * config.heartbeat_interval);
   // Only a multiple of the tick keeps its period.
-  const bool shares = delay % config.heartbeat_interval == 0 && past_tick <= delay / 5;
+  const bool shares = delay % config.heartbeat_interval == 0 && past_tick <= delay / 4;
   return after(shares ? delay - past_tick : delay, std::move(closure));
 }
 
