@@ -248,3 +248,23 @@ def test_an_encrypted_backup_restores_a_lost_cluster(cluster):
     assert [get(member, "key") for member in cluster] == ["saved"] * 3
     assert cluster[2].request("GET", "/v2/keys/color?quorum=true").check().json()["node"]["value"] == "red"
     assert ctl(cluster, "put", "key", "after the restore") == "OK\n"
+
+
+def test_endpoint_health_commits_the_proposal_that_it_reports(work):
+    member = Cluster(work, 1).start()[0]
+    before = member.status()
+    for _ in range(10):
+        member.ctl("endpoint", "health")
+    after = member.status()
+    assert int(after["raftIndex"]) >= int(before["raftIndex"]) + 10 and after["header"]["revision"] == before["header"]["revision"]
+
+
+def test_a_stopping_member_fails_a_login_with_an_error_that_clients_retry(work):
+    """etcd's Go client gives up its watches if the login before a reconnection fails with one of etcd's own errors."""
+    member, other = Cluster(work, 2).start()
+    other.kill()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        login = pool.submit(member.request, "POST", "/v3/auth/authenticate", {"name": "root"}, timeout=60)
+        wait_for("the login", lambda: any(n for name, n in member.metrics().items() if "started" in name and "Authenticate" in name))
+        member.stop()
+        assert login.result().status == 503 and "fairlead: the member is stopping" in login.result().text

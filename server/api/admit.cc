@@ -38,7 +38,12 @@ bool is_fenced(const node::Node& node) {
   return state::is_fenced(node.state().alarms(), node.members(), node.state().feature_level(), node.member_id());
 }
 
-Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) { schedule_check(); }
+Status retryable_if_stopping(const node::Node& node, const Status& status) {
+  if (status.code() != Code::kUnavailable || !node.draining()) return status;
+  return unavailable("fairlead: the member is stopping; try another one");
+}
+
+Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) {}
 
 Admission::~Admission() { world_.loop->cancel_timer(timer_); }
 
@@ -48,7 +53,7 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   if (!version.empty() && !is_utf8(version)) return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
   count_client_version(request != nullptr, version);
   bool needs_leader = call.metadata("hasleader") == "true";
-  if (needs_leader && !node_.has_leader()) return node::err_no_leader();
+  if (needs_leader && !node_.has_leader()) return retryable_if_stopping(node_, node::err_no_leader());
   // A proxy checks the cluster's health with a read, which would succeed although no write can commit.
   if (!call.metadata("fairlead-health-check").empty()) RETURN_IF_ERROR(node_.progress().check_writes());
   if (request && !is_wait(call.path())) return {};
@@ -58,6 +63,7 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
     streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
   }
   streams_.push_back({call.ref(), needs_leader && !request, request != nullptr});
+  if (timer_ == 0) schedule_check();
   return {};
 }
 
@@ -127,7 +133,9 @@ void Admission::schedule_check() {
     if (is_fenced(node_))
       end_streams(state::err_fenced(),
                   [this](const OpenStream& s) { return !s.is_wait && !check_method_allowed(s.call->path()).is_ok(); });
-    schedule_check();
+    if (!streams_.empty()) return schedule_check();
+    timer_ = 0;  // An idle member needs no wakeup for this.
+    checks_without_leader_ = 0;
   });
 }
 

@@ -27,6 +27,10 @@ struct ClientVersion {
 // Returns whether a CORRUPT alarm is active for this member (state/alarm.h).
 bool is_fenced(const node::Node& node);
 
+// etcd's Go client gives up a watch if opening it, or the login before that, fails with one of etcd's own errors. A
+// stopping etcd has closed the connection by then. This returns an error that the client retries in the same way.
+Status retryable_if_stopping(const node::Node& node, const Status& status);
+
 // Returns whether the method belongs to a service that reads or writes keys or leases.
 bool uses_keys(std::string_view path);
 

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "base/text.h"
+#include "server/api/admit.h"
 #include "server/api/proto_util.h"
 #include "server/mvcc/errors.h"
 
@@ -125,7 +126,7 @@ void AuthService::authenticate(net::CallRef call, const Bytes& in, bool local) {
     return attempt->call->finish(failed_precondition("fairlead: the cluster has a leader again; sign in once more"));
   if (local) return log_in(attempt);
   node_.barrier().wait([this, attempt](const Status& status) {
-    if (!status.is_ok()) return attempt->call->finish(status);
+    if (!status.is_ok()) return attempt->call->finish(retryable_if_stopping(node_, status));
     log_in(attempt);
   });
 }
@@ -175,8 +176,8 @@ void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {
   state::AuthChange change = change_of(Kind::kToken, attempt->name);
   change.token = random_letters(*world_.random);
   node_.users().change(state::Caller(), change,
-                       [attempt, reply_with, letters = change.token](const Status& status, Index entry) {
-                         if (!status.is_ok()) return attempt->call->finish(status);
+                       [this, attempt, reply_with, letters = change.token](const Status& status, Index entry) {
+                         if (!status.is_ok()) return attempt->call->finish(retryable_if_stopping(node_, status));
                          reply_with(letters + "." + std::to_string(entry.value));
                        });
 }

@@ -70,7 +70,10 @@ void MaintenanceService::alarm(net::CallRef call, const Bytes& in) {
   if (request.action() == AlarmRequest::GET) {
     // etcd commits an entry for this call, so `etcdctl endpoint health` takes its success for proof that writes work.
     if (const Status stalled = node_.progress().check_writes(); !stalled.is_ok()) return call->finish(stalled);
-    return node_.alarm_changes().list(type, answer);
+    // With an alarm that command fails anyway, and the disk may be too full for an entry.
+    if (!node_.state().alarms().all().empty()) return node_.alarm_changes().list(type, answer);
+    return node_.proposals().probe_write(
+        [this, type, answer](const Status& status) { answer(status, node_.state().alarms().of(type)); });
   }
   if (Status s = access_.require_admin(call); !s.is_ok()) return call->finish(s);
   if (request.action() != AlarmRequest::ACTIVATE && request.action() != AlarmRequest::DEACTIVATE)
