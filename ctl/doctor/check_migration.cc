@@ -36,6 +36,7 @@ class MigrationCheck {
     if (survey_.have_list) {
       check_members();
       check_hashes();
+      check_users();
       check_space();
       check_leases();
     }
@@ -117,7 +118,7 @@ class MigrationCheck {
       const grpc::Status status =
           ask<pb::Maintenance>(*member, &pb::Maintenance::Stub::HashKV, request, &reply, kHashTimeout);
       if (!status.ok())
-        return add("hashes", Level::kUnknown, member->name(), "cannot hash its keys: " + short_error(status),
+        return add("hashes", Level::kFail, member->name(), "cannot hash its keys: " + short_error(status),
                    "run this command again, as a user with the role root");
       compact_revisions.insert(reply.compact_revision());
       std::string& names = names_by_hash[reply.hash()];
@@ -125,13 +126,45 @@ class MigrationCheck {
     }
     const std::string revision = "revision " + std::to_string(request.revision());
     if (compact_revisions.size() > 1)
-      return add("hashes", Level::kUnknown, "", "a compaction ran during the check", "run this command again");
+      return add("hashes", Level::kFail, "", "a compaction ran during the check", "run this command again");
     if (names_by_hash.size() == 1)
       return add("hashes", Level::kOk, "", format_count(voters.size(), "member") + " have equal keys at " + revision);
     std::string groups;
     for (const auto& [hash, names] : names_by_hash) groups += (groups.empty() ? "" : " versus ") + names;
     add("hashes", Level::kFail, "", "the members have different keys at " + revision + ": " + groups,
         "replace the member that differs first, or Fairlead will raise a CORRUPT alarm");
+  }
+
+  // Members that disagree about the users accept different writes, and the hashes cover only the keys.
+  void check_users() {
+    if (survey_.voters() < 2) return;
+    // The request goes through the log, where it would crash a member of etcd 3.4.
+    const auto may_be_too_old = [](const MemberView& m) {
+      return !m.answers || m.status.version().starts_with("3.4.");
+    };
+    if (std::ranges::any_of(survey_.members, may_be_too_old))
+      return add("users", Level::kUnknown, "",
+                 "the users were not compared, because a member is down or runs etcd 3.4");
+    std::set<std::pair<bool, uint64_t>> states;
+    std::string revisions;
+    for (const MemberView& member : survey_.members) {
+      if (member.status.islearner()) continue;
+      pb::AuthStatusResponse reply;
+      const grpc::Status status =
+          ask<pb::Auth>(member, &pb::Auth::Stub::AuthStatus, pb::AuthStatusRequest(), &reply, timeout());
+      if (!status.ok())
+        return add("users", Level::kFail, member.name(), "cannot read its auth status: " + short_error(status),
+                   "run this command again, as a user with the role root");
+      states.emplace(reply.enabled(), reply.authrevision());
+      revisions += (revisions.empty() ? "" : ", ") + member.name() + " is at " + std::to_string(reply.authrevision()) +
+                   (reply.enabled() ? "" : " (disabled)");
+    }
+    if (states.size() < 2) return add("users", Level::kOk, "", "the members have the same auth revision");
+    const bool is_enabled = states.rbegin()->first;
+    add("users", is_enabled ? Level::kFail : Level::kWarn, "",
+        "the members have different auth revisions: " + revisions,
+        "unless users or roles were just changed, replace the member that differs; with authentication, it loses "
+        "writes");
   }
 
   void check_space() {
@@ -258,8 +291,9 @@ void add_check_migration_verb(Command& check) {
            check_migration)
       .describe(
           "Reports what Fairlead would refuse, or do differently, if it were started in place of the etcd members: "
-          "their versions, health, hashes, leases and settings. The command reads each member's flags from the member "
-          "itself, unless you pass flags after --.\n\nNothing is written to the cluster. Exits with 1 if there is an "
+          "their versions, health, hashes, users, leases and settings. The command reads each member's flags from the "
+          "member "
+          "itself, unless you pass flags after --.\n\nThe cluster's data is not changed. Exits with 1 if there is an "
           "error, and with 0 otherwise.")
       .flag(Kind::kString, "env-file", "", "a file with etcd's environment variables, such as /etc/default/etcd");
 }

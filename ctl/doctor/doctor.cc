@@ -167,7 +167,7 @@ void add_doctor_verb(Command& root) {
   verb.describe(
       "Checks the cluster for common causes of outages and suggests a fix for each problem. The checks cover members, "
       "quorum, leader, alarms, quota, clocks, disks, network latency, certificates, versions, file descriptors, "
-      "memory, compaction and unpromoted learners.\n\nNothing is written to the cluster. Exits with 1 if there is an "
+      "memory, compaction and unpromoted learners.\n\nThe cluster's data is not changed. Exits with 1 if there is an "
       "error (with --strict, also a warning), and with 0 otherwise.");
   add_survey_flags(verb);
   verb.flag(Kind::kDuration, "sample", "3s", "how long to sample latencies")

@@ -82,6 +82,10 @@ class SettingsCheck {
     if (const std::string type = options.auth_token.substr(0, options.auth_token.find(','));
         type != "simple" && type != "jwt")
       refuse(invalid_argument("--auth-token must start with simple or jwt"));
+    if (options.auto_compaction_mode != "periodic" && options.auto_compaction_mode != "revision")
+      refuse(invalid_argument("--auto-compaction-mode must be periodic or revision"));
+    if (options.auto_compaction_retention.starts_with('-'))
+      refuse(invalid_argument("--auto-compaction-retention must not be negative"));
     if (options.proxy != "off")
       add(Level::kFail, "proxy is set, which etcd 3.6 and later ignore, but Fairlead would not run as a member",
           "remove --proxy or ETCD_PROXY");
@@ -92,7 +96,8 @@ class SettingsCheck {
           "set --data-dir or ETCD_DATA_DIR to the directory that contains member/, or Fairlead may start empty");
     if (!options.given.contains("enable-v2"))
       add(Level::kOk,
-          "Fairlead also serves the v2 API, with any v2 keys that are left in etcd's data; --enable-v2=false turns it "
+          "without v3 authentication, Fairlead also serves the v2 API, with any v2 keys that are left in etcd's data; "
+          "--enable-v2=false turns it "
           "off, and an explicit value is required if v2 authentication was left enabled",
           "");
     else if (options.enable_v2)

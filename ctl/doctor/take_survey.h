@@ -1,5 +1,5 @@
 // Collects the status and metrics of all members in parallel, from Fairlead or etcd. A member is queried at the endpoint
-// that was given for it, or else at the URLs that it advertises. Nothing is written. Only one call may run at a time.
+// that was given for it, or else at the URLs that it advertises. No data is changed. Only one call may run at a time.
 #pragma once
 
 #include "ctl/client/client.h"

@@ -117,7 +117,9 @@ def test_check_migration_reports_refused_settings(work):
     assert "must follow --" in cluster.ctl("check", "migration", "etcd", code=None).stderr
 
 
-@pytest.mark.parametrize("variable", ["ETCD_MAX_REQUEST_BYTES=209715200", "ETCD_AUTH_TOKEN=other", "ETCD_PROXY=on"])
+@pytest.mark.parametrize(
+    "variable", ["ETCD_MAX_REQUEST_BYTES=209715200", "ETCD_AUTH_TOKEN=other", "ETCD_PROXY=on", "ETCD_AUTO_COMPACTION_RETENTION=-1h"]
+)
 def test_check_migration_reports_values_that_stop_a_member(work, variable):
     (work / "etcd.env").write_text(f"{variable}\n")
     assert any(line.startswith("fail settings") for line in findings(etcd_cluster(work, 1), "--env-file", work / "etcd.env", code=1))
@@ -140,3 +142,50 @@ def test_check_migration_finds_members_with_different_data(work):
     assert any(line.startswith("fail hashes") and "m2" in line for line in findings(cluster.start(), code=1))
     replace(cluster)
     wait_for("the alarm", lambda: "CORRUPT" in cluster[0].ctl("alarm", "list").stdout, 60)
+
+
+def test_check_migration_finds_members_with_different_users(work):
+    (source,) = etcd_cluster(work, 1, flags=["--bcrypt-cost=4"])
+    root = f"root:{secrets.token_hex()}"
+    source.ctl("user", "add", root)
+    source.ctl("auth", "enable")
+    source.ctl(f"--user={root}", "snapshot", "save", work / "old.db")
+    source.ctl(f"--user={root}", "role", "add", "late")
+    source.ctl(f"--user={root}", "snapshot", "save", work / "new.db")
+    cluster = Cluster(work, name="r", program=programs.etcd())
+    for member, snapshot in zip(cluster, ["new.db", "new.db", "old.db"], strict=True):
+        flags = "--name", member.name, "--initial-cluster", member.initial_cluster, "--initial-advertise-peer-urls", member.peer_url
+        run(programs.etcd().with_name("etcdutl"), "snapshot", "restore", work / snapshot, "--data-dir", member.data, *flags)
+    assert any(line.startswith("fail users: the members have different") for line in findings(cluster.start(), f"--user={root}", code=1))
+    assert any(line.startswith("fail") for line in findings(cluster, code=1)), "a check that is not permitted must not pass"
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "--max-concurrent-streams=0",
+        "--auto-compaction-mode=revision --auto-compaction-retention=1h",
+        "--auto-compaction-retention=",
+        "--grpc-keepalive-interval=1s --grpc-keepalive-timeout=0",
+        "--watch-progress-notify-interval=0 --downgrade-check-time=0",
+    ],
+)
+def test_unusual_values_that_work_on_etcd_keep_working(work, flags):
+    (member,) = etcd_cluster(work, 1, flags=flags.split())
+    member.ctl("put", "key", "value")
+    findings(member)
+    replace([member])
+    assert member.ready().ctl("get", "key").stdout == "key\nvalue\n"
+
+
+@pytest.mark.parametrize("lines", ["<<: *a", "<<: *a\nname: own", "name: own\n<<: *a", "<<: [*b, *a]", "<<: *c"])
+def test_merge_keys_in_a_configuration_file_mean_what_they_mean_to_etcd(work, lines):
+    names = []
+    for number, program in enumerate([programs.etcd(), programs.FAIRLEAD]):
+        member = Member(work, f"m{number}", program=program, flags=[f"--config-file={work / 'config.yaml'}"])
+        (work / "config.yaml").write_text(
+            f"x: [&a {{name: a}}, &b {{name: b}}, &c {{<<: *b}}]\n{lines}\ndata-dir: {member.data}\nenable-grpc-gateway: true\n"
+            f"listen-client-urls: {member.url}\nadvertise-client-urls: {member.url}\nlisten-peer-urls: {member.peer_url}\n"
+        )
+        names.append(member.start().call("cluster/member/list")["members"][0]["name"])
+    assert names[0] == names[1] != "default"

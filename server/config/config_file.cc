@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdio>
+#include <list>
 #include <map>
 #include <memory>
 #include <utility>
@@ -144,11 +145,43 @@ Status set_flag(const std::string& key, const std::string& name, const YAML::Nod
   return {};
 }
 
+using Entries = std::list<std::pair<YAML::Node, YAML::Node>>;  // Assigning to a node would change the document.
+
+bool is_merge_key(const YAML::Node& key) { return key.IsScalar() && key.Scalar() == "<<" && key.Tag() != "!"; }
+
+// Resolves merge keys (<<) as etcd's parser does: a later line replaces an earlier one, and in a list of mappings the
+// first one wins. `merges` counts them, because an anchor can refer to itself.
+Status add_entries(const YAML::Node& mapping, int& merges, Entries& entries) {
+  constexpr int kMergesMax = 100;
+  if (!mapping.IsMap()) return failed_precondition("the merge key << needs a mapping or a list of mappings");
+  for (const auto& entry : mapping) {
+    if (!is_merge_key(entry.first)) {
+      if (merges > 0) entries.remove_if([&](const auto& old) { return old.first.Scalar() == entry.first.Scalar(); });
+      entries.emplace_back(entry.first, entry.second);
+      continue;
+    }
+    const YAML::Node& value = entry.second;
+    for (size_t i = value.IsSequence() ? value.size() : 1; i > 0; --i) {
+      if (++merges > kMergesMax) return failed_precondition("a mapping merges itself, or more than 100 others");
+      RETURN_IF_ERROR(add_entries(value.IsSequence() ? value[i - 1] : value, merges, entries));
+    }
+  }
+  return {};
+}
+
+Result<Entries> entries_of(const YAML::Node& mapping) {
+  Entries entries;
+  int merges = 0;
+  RETURN_IF_ERROR(add_entries(mapping, merges, entries));
+  return entries;
+}
+
 Status set_section(const std::string& path, const YAML::Node& node, Options& options) {
   if (node.IsNull()) return {};
   if (!node.IsMap()) return failed_precondition("invalid " + path);
   const auto& keys = kSections.at(path);
-  for (const auto& entry : node) {
+  ASSIGN_OR_RETURN(const Entries entries, entries_of(node));
+  for (const auto& entry : entries) {
     std::string key = lower_case(entry.first.Scalar());
     if (auto known = keys.find(key); known != keys.end())
       RETURN_IF_ERROR(set_flag(path + "." + key, known->second, entry.second, options));
@@ -193,7 +226,8 @@ Result<Options> options_from_text(std::string_view text) {
   if (root.IsNull()) return options;
   if (!root.IsMap()) return failed_precondition("the config file must be a mapping of keys to values");
   try {
-    for (const auto& entry : root) {
+    ASSIGN_OR_RETURN(const Entries entries, entries_of(root));
+    for (const auto& entry : entries) {
       if (!entry.first.IsScalar()) return failed_precondition("the config file has a key that is not a string");
       RETURN_IF_ERROR(set_key(entry.first.Scalar(), entry.second, options));
     }

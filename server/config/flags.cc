@@ -63,7 +63,7 @@ const Flag kFlags[] = {
     {"Member", "max-request-bytes", Kind::kInt, field<&Options::max_request_bytes>,
      "Maximum client request size in bytes the server will accept.", "e2e/interop/settings/flags_test.sh: max-request-bytes"},
     {"Member", "max-concurrent-streams", Kind::kUint, field<&Options::max_concurrent_streams>,
-     "Maximum concurrent streams that each client can open at a time (at most 16384).", "e2e/interop/settings/flags_test.sh: max-concurrent-streams"},
+     "Maximum concurrent streams that each client can open at a time (0 leaves only the limit by memory).", "e2e/interop/settings/flags_test.sh: max-concurrent-streams"},
     {"Member", "grpc-keepalive-min-time", Kind::kDurationMs, field<&Options::grpc_keepalive_min_time_ms>,
      "Minimum duration interval that a client should wait before pinging server.", "e2e/interop/settings/flags_test.sh: grpc-keepalive-min-time"},
     {"Member", "grpc-keepalive-interval", Kind::kDurationMs, field<&Options::grpc_keepalive_interval_ms>,

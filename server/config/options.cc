@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "base/url.h"
 #include "server/config/config_file.h"
 #include "server/config/discovery_service_options.h"
@@ -237,7 +238,20 @@ Status check_tracing(const Options& o) {
   return failed_precondition("distributed tracing configuration is not valid: (" + std::string(wrong) + ")");
 }
 
+// etcd reads an empty retention as 0, and a duration in revision mode as its number of nanoseconds.
+static void complete_retention(Options& o) {
+  std::string& retention = o.auto_compaction_retention;
+  if (retention.empty()) retention = "0";
+  const int64_t nanoseconds = parse_duration(retention).value_or(-1);
+  if (o.auto_compaction_mode != "revision" || nanoseconds < 0) return;
+  if (nanoseconds > 0)
+    o.warnings.push_back("--auto-compaction-retention=" + retention + " keeps " + std::to_string(nanoseconds) +
+                         " revisions, as in etcd; to compact by time, set --auto-compaction-mode=periodic");
+  retention = std::to_string(nanoseconds);
+}
+
 Status complete_options(Options& o) {
+  complete_retention(o);
   RETURN_IF_ERROR(check_discovery(o));
   if (!o.discovery.empty() && !o.given.contains("discovery-fallback")) o.discovery_fallback = "proxy";
   if (!is_one_of(o.proxy, {"off", "readonly", "on"}))

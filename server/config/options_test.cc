@@ -447,5 +447,13 @@ TEST(Options, HelpNamesEveryFlag) {
   EXPECT_NE(help_text("fairlead").find("\n  fairlead gateway start [flags]\n"), std::string::npos);
 }
 
+TEST(MergeKeys, ApplyInsideASectionAndCannotLoop) {
+  const Result<Options> merged =
+      options_from_text("peer-transport-security: &tls {client-cert-auth: true}\nclient-transport-security: {<<: *tls}");
+  ASSERT_TRUE(merged.is_ok());
+  EXPECT_TRUE(merged->client_cert_auth);
+  for (const char* text : {"&a {<<: *a}", "<<: 1", "<<: [[]]"}) EXPECT_FALSE(options_from_text(text).is_ok()) << text;
+}
+
 }  // namespace
 }  // namespace fairlead::server

@@ -109,7 +109,7 @@ const SubFlag kGrpcProxyFlags[] = {
     {"listen-cipher-suites", ValueKind::kList, proxy_field<&ProxyOptions::listen_cipher_suites>,
      "TLS cipher suites for client connections, named as in Go", "e2e/interop/proxying/proxy_test.py: test_tls_versions_and_ciphers"},
     {"max-concurrent-streams", ValueKind::kUint, proxy_field<&ProxyOptions::max_concurrent_streams>,
-     "maximum number of concurrent streams per client connection (at most 16384)", "e2e/interop/proxying/proxy_test.py: test_max_concurrent_streams"},
+     "maximum number of concurrent streams per client connection (0 leaves only the limit by memory)", "e2e/interop/proxying/proxy_test.py: test_max_concurrent_streams"},
     {"max-recv-bytes", ValueKind::kInt, proxy_field<&ProxyOptions::max_recv_bytes>,
      "maximum size in bytes of a message received from a member", "e2e/interop/proxying/proxy_test.py: test_message_limits"},
     {"max-send-bytes", ValueKind::kInt, proxy_field<&ProxyOptions::max_send_bytes>,

@@ -185,7 +185,8 @@ net::ServerOptions client_options(const Options& o) {
   s.connections_max = io::descriptor_limits().clients;
   s.tls_fresh_max = std::min(s.tls_fresh_max, s.connections_max / 2);
   s.ping_min_interval = o.grpc_keepalive_min_time_ms * io::kMillisecond;
-  s.ping_interval = o.grpc_keepalive_interval_ms * io::kMillisecond;
+  s.ping_interval =
+      o.grpc_keepalive_timeout_ms > 0 ? o.grpc_keepalive_interval_ms * io::kMillisecond : 0;  // as in etcd
   s.ping_timeout = o.grpc_keepalive_timeout_ms * io::kMillisecond;
   if (environment("GODEBUG").value_or("").find("http2debug=2") != std::string::npos) s.trace_header = print_header;
   return s;
