@@ -16,6 +16,7 @@ class Comparison:
     column: str
     today: list[float]  # one value for each round
     before: list[float]
+    scenario: str = ""
 
     @property
     def ratios(self) -> list[float]:
@@ -46,7 +47,7 @@ def compare(rows: list[dict[str, Any]], scenarios: list[tuple[str, str]]) -> lis
     for text, name, column in figures:
         today, before = (rounds_of(rows, name, c, column) for c in (US, BASELINE))
         if rounds := min(len(today), len(before)):  # they differ after a failure
-            found.append(Comparison(text, column, today[:rounds], before[:rounds]))
+            found.append(Comparison(text, column, today[:rounds], before[:rounds], name))
     return found
 
 

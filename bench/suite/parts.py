@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+import baseline
 import bounds
 import duet
 import failover
@@ -11,7 +12,7 @@ import housekeeping
 import loads
 from figures import BASELINE, RELEASE, THEM, US
 from runner import Contender, Runner, in_turn
-from targets import SCENARIOS, TARGETS
+from targets import SCENARIOS, TARGETS, results
 
 
 class Part(NamedTuple):
@@ -68,13 +69,29 @@ def rounds_in_turn(runner: Runner, name: str) -> int:
     return 1 if name == "bounds" or runner.options.baseline else int(runner.options.rounds)
 
 
+def run_duets(runner: Runner, part: Part, contenders: Sequence[Contender]) -> None:
+    sides = [[c] for c in contenders if c["name"] in (US, BASELINE)]
+    for number in range(runner.options.rounds):
+        duet.play(lambda side: part.measure(runner, side, 1), in_turn(sides, number))
+
+
+def repeat(runner: Runner, scenarios: set[str], measure: Callable[[], None]) -> None:
+    """Measures these scenarios once more. Their earlier rounds still count."""
+    runner.repeated = scenarios
+    if scenarios and not runner.options.quick:
+        measure()
+    runner.repeated = set()
+
+
 def run(runner: Runner, name: str, contenders: Sequence[Contender]) -> None:
     part = PARTS[name]
-    if runner.options.baseline and name not in NO_DUET:
-        sides = [[c] for c in contenders if c["name"] in (US, BASELINE)]
-        for number in range(runner.options.rounds):
-            duet.play(lambda side: part.measure(runner, side, 1), in_turn(sides, number))
-        if runner.options.contender == US:
-            return
-        contenders = [c for c in contenders if c["name"] != BASELINE]
-    part.measure(runner, contenders, rounds_in_turn(runner, name))
+    if not runner.options.baseline or name in NO_DUET:
+        return part.measure(runner, contenders, rounds_in_turn(runner, name))
+    run_duets(runner, part, contenders)
+    unclear = {c.scenario for c in baseline.compare(runner.duet_rows, SCENARIOS) if c.result == "unclear"}
+    repeat(runner, unclear, lambda: run_duets(runner, part, contenders))
+    if runner.options.contender != US:
+        with_etcd = [c for c in contenders if c["name"] != BASELINE]
+        part.measure(runner, with_etcd, 1)
+        missed = {result["scenario"] for result in results(runner.rows) if not result["pass"]}
+        repeat(runner, missed, lambda: part.measure(runner, with_etcd, 4))

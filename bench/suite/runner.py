@@ -72,8 +72,11 @@ class Runner:
         self.rows: list[Row] = []
         self.duet_rows: list[Row] = []  # those against a baseline
         self.failures: list[str] = []
+        self.repeated: set[str] = set()  # If it is not empty, only these scenarios run.
 
     def wanted(self, scenario: str) -> bool:
+        if self.repeated:
+            return scenario in self.repeated
         return not self.options.scenario or self.options.scenario in scenario
 
     def against_baseline(self) -> bool:

@@ -133,6 +133,7 @@ def results(rows: Sequence[Row]) -> list[Row]:
         found.append(
             {
                 "target": target.text,
+                "scenario": target.scenario,
                 "column": target.column,
                 "unit": unit_of(target.column),
                 "fairlead": values,
