@@ -278,7 +278,7 @@ void CallRelay::on_start(GrpcCall& call, Link& link, Router::Route& route) {
     calls_[slot] = started->ref();
     started->start();
   });
-  reactor_.on_input(sizeof(GrpcCall));  // A few bytes on the wire are enough to start a call.
+  reactor_.on_input(sizeof(GrpcCall) + call.headers().bytes());  // A few bytes on the wire are enough to start a call.
 }
 
 void CallRelay::on_message(GrpcCall& call, const Bytes& message, bool compressed) {

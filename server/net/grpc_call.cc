@@ -14,7 +14,7 @@ namespace fairlead::net {
 namespace {
 
 constexpr size_t kHeaderOverheadBytes = 32;  // RFC 9113, 6.5.2
-constexpr size_t kStatusMessageBytesMax = 16 * 1024;
+constexpr size_t kStatusMessageBytesMax = 2048;
 constexpr size_t kPackOnLoopMax = 64 * 1024;  // a millisecond
 
 // The usual header blocks, encoded with HPACK. The first bytes are ":status: 200" and the name "content-type" from the
@@ -486,6 +486,14 @@ void GrpcCall::set_error_metadata(std::string name, std::string value) {
   put_proto_bytes(error_metadata_, 2, value);
 }
 
+// A message can quote the request, and some clients close the connection after headers of about 10 KB.
+static std::string_view short_message(const Status& status) {
+  const std::string_view text = status.message();
+  size_t size = kStatusMessageBytesMax;
+  while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;  // inside a UTF-8 sequence
+  return text.substr(0, size);
+}
+
 // Returns a google.rpc.Status with the reason as an ErrorInfo, in base64. Returns "" for a status without a reason.
 static std::string encode_details(const Status& status, std::string_view metadata) {
   if (status.reason().empty()) return "";
@@ -496,7 +504,7 @@ static std::string encode_details(const Status& status, std::string_view metadat
   put_proto_bytes(any, 1, "type.googleapis.com/google.rpc.ErrorInfo");
   put_proto_bytes(any, 2, info);
   put_proto_number(details, 1, static_cast<uint64_t>(status.code()));
-  put_proto_bytes(details, 2, status.message());
+  put_proto_bytes(details, 2, short_message(status));
   put_proto_bytes(details, 3, any);
   return base64(details);
 }
@@ -520,8 +528,7 @@ void GrpcCall::submit_trailers_only(const Status& status, const char* http_statu
 
 void GrpcCall::append_status(const Status& status) {
   h2::append_field(block_, "grpc-status", code_text(status.code()));
-  // A message can quote the request. Clients close the connection if a header block is too large for them.
-  const std::string_view message = status.message().substr(0, kStatusMessageBytesMax);
+  const std::string_view message = short_message(status);
   if (!message.empty()) h2::append_field(block_, "grpc-message", percent_encode_message(message));
   if (const std::string details = encode_details(status, error_metadata_); !details.empty())
     h2::append_field(block_, "grpc-status-details-bin", details);

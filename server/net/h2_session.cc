@@ -20,6 +20,7 @@ constexpr std::string_view kDrainPing = "draining";
 // waits for the next sweep, which saves both sides two system calls and a wakeup for most small responses.
 constexpr std::string_view kBandwidthPing = "\x02\x04\x10\x10\x09\x0e\x07\x07";
 constexpr size_t kBandwidthSampleMin = 32 << 10;
+constexpr uint64_t kPromptBandwidthPings = 10;  // grpc-go averages these round trips, and forgets later ones quickly.
 
 // Runs the action on the stream as what it is.
 template <typename Action>
@@ -183,6 +184,7 @@ void H2Session::refuse_stream(uint32_t stream_id) {
 }
 
 void H2Session::after_flush() {
+  header_bytes_ -= std::exchange(closed_header_bytes_, 0);
   if (Link* link = connection_.link()) link->set_queued_bytes(queued_unary_);
   if (!waiting_.empty() && queued_unary_ < core_.options.connection_queue_bytes_max) run_waiting();
   if (drained_.empty()) return;
@@ -318,7 +320,7 @@ void H2Session::on_ping(const h2::Frame& frame) {
     return;
   }
   acknowledge_bandwidth_ping();
-  owes_bandwidth_ack_ = frame.payload == kBandwidthPing;
+  owes_bandwidth_ack_ = frame.payload == kBandwidthPing && ++bandwidth_pings_ > kPromptBandwidthPings;
   if (!owes_bandwidth_ack_) output_.send_control(h2::Type::kPing, h2::kAck, 0, frame.payload);
   // Over TLS etcd serves gRPC through Go's HTTP server, which lets clients ping as they like.
   if (core_.options.ping_min_interval == 0 || connection_.secure()) return;
@@ -342,7 +344,7 @@ GrpcCall* H2Session::open_call(uint32_t stream_id) {
   const ServerOptions& o = core_.options;
   highest_stream_id_ = stream_id;
   if (final_goaway_) return nullptr;
-  if (streams_.size() >= o.concurrent_streams_max || header_bytes_ > o.connection_partial_bytes_max) {
+  if (streams_.size() >= o.concurrent_streams_max || header_bytes_ > o.connection_partial_bytes_max / 4) {
     refuse_stream(stream_id);
     return nullptr;
   }
@@ -378,7 +380,7 @@ void H2Session::close_stream(H2Stream& stream) {
   if (!in_order_.empty()) end_in_order(stream);
   streams_.remove(stream_id);
   --core_.stats.calls_open;
-  header_bytes_ -= std::exchange(stream.input, {}).header_bytes;
+  closed_header_bytes_ += std::exchange(stream.input, {}).header_bytes;
   visit(stream, [](auto& it) { it.detach(); });
   input_.on_input_ended(stream_id);
 }

@@ -111,7 +111,8 @@ class H2Session final : public Session {
   uint32_t highest_stream_id_ = 0;  // includes refused and ignored streams
   uint32_t accepted_stream_id_ = 0;
   uint32_t received_bytes_ = 0;  // since the last WINDOW_UPDATE for the connection
-  size_t header_bytes_ = 0;      // of the open streams' requests
+  // A closed stream's headers count until the end of the turn, because a call on an I/O thread keeps them longer.
+  size_t header_bytes_ = 0, closed_header_bytes_ = 0;
   size_t queued_ = 0, queued_unary_ = 0;
   size_t held_ = 0;
   std::vector<Waiting> waiting_;  // complete unary calls and pages, while over_queue()
@@ -126,6 +127,7 @@ class H2Session final : public Session {
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool draining_ = false, final_goaway_ = false, closing_ = false, goaway_sent_ = false;
   bool goaway_received_ = false;
+  uint64_t bandwidth_pings_ = 0;
   bool owes_bandwidth_ack_ = false;
   size_t bandwidth_sample_ = 0;  // data that was sent since the last such acknowledgement
 };

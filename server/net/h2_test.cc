@@ -37,7 +37,10 @@ struct Http2 : testing::Test {
     router.add_unary("/t.S/Fill", [](CallRef call, Bytes size) {
       call->reply(Bytes::take(std::string(std::stoul(size.to_string()), 'x')));
     });
-    router.add_unary("/t.S/Fail", [](CallRef call, Bytes text) { call->finish(not_found(text.to_string())); });
+    router.add_unary("/t.S/Fail", [](CallRef call, Bytes text) {
+      call->set_error_metadata("text", text.to_string());
+      call->finish(not_found(text.to_string()).with_reason("TEST"));
+    });
     router.add_stream("/t.S/Paused", MethodKind::kBidi, [](ServerCall& call) {
       call.pause_input(true);
       return std::make_unique<CallHandler>();
@@ -186,7 +189,8 @@ TEST_F(Http2, ALongErrorNeedsNoWindowAndIsSplitIntoFrames) {
   connect();
   send(kHello + ask_for(1, 100'000));
   send(whole_call(3, "/t.S/Fail", std::string(12'000, '%')));
-  EXPECT_EQ(responses()[3].fields["grpc-message"], repeated("%25", 12'000));
+  EXPECT_EQ(responses()[3].fields["grpc-message"], repeated("%25", 2048));
+  EXPECT_GT(responses()[3].fields["grpc-status-details-bin"].size(), h2::kPayloadBytesMax);
 }
 
 TEST_F(Http2, StreamsAfterTheFinalGoawayAreNotServed) {
@@ -201,7 +205,7 @@ TEST_F(Http2, StreamsAfterTheFinalGoawayAreNotServed) {
 }
 
 TEST_F(Http2, CompressedHeadersCountWithTheirFullSize) {
-  connect({.connection_partial_bytes_max = 100'000});
+  connect({.connection_partial_bytes_max = 400'000});
   std::string indexed = hpack({{"x-large", std::string(4000, 'x')}});
   indexed[0] = 0x40;  // adds the field to the table, from which one byte repeats it
   send(kHello + frame(kHeaders, kEndHeaders, 1, grpc_headers("/t.S/Paused") + indexed));
@@ -209,7 +213,8 @@ TEST_F(Http2, CompressedHeadersCountWithTheirFullSize) {
     send(frame(kHeaders, kEndHeaders, id, grpc_headers("/t.S/Paused") + std::string(15, '\xbe')));
   EXPECT_EQ(reset_code(peer->received, 7), static_cast<int>(h2::Error::kRefusedStream));
   EXPECT_GT(server->stats().buffer_bytes, 120'000U);
-  send(frame(kReset, 0, 5, number(8)) + ask_for(9, 1));
+  send(frame(kReset, 0, 5, number(8)));
+  send(ask_for(9, 1));
   EXPECT_EQ(responses()[9].data, message("x"));
 }
 
@@ -225,8 +230,10 @@ TEST_F(Http2, UnreadAcknowledgementsAreBounded) {
 TEST_F(Http2, TheBandwidthPingOfGrpcGoWaitsOnlyWhileLittleDataFlows) {
   const std::string payload = {2, 4, 16, 16, 9, 14, 7, 7};
   const std::string ping = frame(kPing, 0, 0, payload), ack = frame(kPing, kAck, 0, payload);
-  connect();
-  send(kHello + ping + ask_for(1, 100));
+  connect({.ping_min_interval = 0});
+  send(kHello + repeated(ping, 10));
+  EXPECT_TRUE(std::exchange(peer->received, {}).ends_with(repeated(ack, 10)));
+  send(ping + ask_for(1, 100));
   EXPECT_FALSE(has_received(ack));
   loop.advance(2 * kSweepInterval);
   EXPECT_TRUE(has_received(ack));
