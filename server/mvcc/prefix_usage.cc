@@ -97,7 +97,11 @@ void PrefixUsage::add(std::string_view key, int64_t bytes, int64_t keys) {
     Usage& usage = prefix->second;
     usage.keys += keys;
     usage.bytes += bytes;
-    if (keys < 0) usage.recreations = std::min(usage.recreations - keys, usage.reserved.updates);
+    if (keys < 0) {
+      ++usage.deletions;
+      usage.earlier_updates = usage.reserved.updates;
+      usage.recreations = std::min(usage.recreations - keys, usage.earlier_updates);
+    }
     erase_if_unused(*prefix);
   }
 }
@@ -106,16 +110,13 @@ void PrefixUsage::Reservation::add(const Reservation& other) {
   bytes += other.bytes;
   new_keys += other.new_keys;
   updates += other.updates;
-  largest_put = std::max(largest_put, other.largest_put);
 }
 
-void PrefixUsage::release(Prefix& prefix, const Reservation& reservation) {
-  Reservation& total = prefix.second.reserved;
-  total.bytes -= reservation.bytes;
-  total.new_keys -= reservation.new_keys;
-  total.updates -= reservation.updates;
-  total.largest_put = std::min(total.largest_put, total.bytes);  // remains an upper bound
-  prefix.second.recreations = std::min(prefix.second.recreations, total.updates);
+void PrefixUsage::release(Prefix& prefix, const Reservation& reservation, uint64_t deletions) {
+  Usage& usage = prefix.second;
+  usage.reserved.add({-reservation.bytes, -reservation.new_keys, -reservation.updates});
+  if (deletions != usage.deletions) usage.earlier_updates -= reservation.updates;
+  usage.recreations = std::min(usage.recreations, usage.earlier_updates);
   erase_if_unused(prefix);
 }
 

@@ -23,8 +23,7 @@ class PrefixUsage {
   struct Reservation {
     int64_t bytes = 0;
     int64_t new_keys = 0;
-    int64_t updates = 0;      // puts to keys that exist now
-    int64_t largest_put = 0;  // in bytes
+    int64_t updates = 0;  // puts to keys that exist now
     void add(const Reservation& other);
   };
   struct Usage {
@@ -32,7 +31,9 @@ class PrefixUsage {
     int64_t bytes = 0;
     int64_t keys = 0;  // Deleted keys do not count.
     Reservation reserved = {};
-    int64_t recreations = 0;  // how many of the reserved updates may have lost their key, and would create it again
+    uint64_t deletions = 0;
+    int64_t earlier_updates = 0;  // the reserved updates from before the last deletion
+    int64_t recreations = 0;      // how many of those may have lost their key, and would create it again
   };
   struct Match {
     size_t prefix_size = 0;
@@ -53,8 +54,9 @@ class PrefixUsage {
   const std::vector<Match>& matches(std::string_view key) const;
   // Returns the entries of those prefixes, and creates the missing ones. The caller must later release() each.
   const std::vector<Prefix*>& prefixes_of(std::string_view key);
-  // Subtracts from Usage::reserved. The entry is destroyed if it then has neither data nor reserved bytes.
-  void release(Prefix& prefix, const Reservation& reservation);
+  // Subtracts from Usage::reserved. `deletions` is what Usage had when the reservation was added. The entry is
+  // destroyed if it then has neither data nor reserved bytes.
+  void release(Prefix& prefix, const Reservation& reservation, uint64_t deletions);
   const std::vector<std::string>& patterns() const { return patterns_; }
   const Prefixes& prefixes() const { return prefixes_; }  // only those that have keys, history or a reservation
   uint64_t memory_bytes() const { return memory_bytes_; }

@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "base/crc32c.h"
+
 namespace fairlead::node {
 namespace {
 
@@ -26,7 +28,7 @@ template <typename Demands>
 auto& demand_for(Demands& demands, mvcc::PrefixUsage::Prefix* prefix) {
   for (auto& demand : demands)
     if (demand.prefix == prefix) return demand;
-  return demands.emplace_back(typename Demands::value_type{{}, prefix});
+  return demands.emplace_back(typename Demands::value_type{{}, prefix, prefix->second.deletions});
 }
 
 }  // namespace
@@ -100,19 +102,19 @@ bool Quotas::check(const state::Caller& caller, const mvcc::Command& command, Ap
   if (spare_.empty()) spare_.emplace_back();
   const auto write = spare_.begin();
   Demands& demands = write->demands;
-  reserve(command, Lookup::kOnlyForKeyQuotas, demands);
+  reserve(command, Lookup::kOnlyForKeyQuotas, *write);
   if (demands.empty()) return true;
   // A write that will be denied must neither reveal nor reserve another user's quota.
   if (state.auth().enabled() && !state.auth().check(state.identity(caller), command, state.keyspace()).is_ok()) {
-    release(demands);
+    release(*write);
     return true;
   }
   if (std::ranges::any_of(demands, [this](const Demand& demand) {
         const mvcc::PrefixUsage::Usage& usage = demand.prefix->second;
         return usage.bytes + usage.reserved.bytes > rules_[usage.pattern].bytes;
       })) {
-    release(demands);
-    reserve(command, Lookup::kAlways, demands);
+    release(*write);
+    reserve(command, Lookup::kAlways, *write);
   }
 
   for (const Demand& demand : demands) {
@@ -123,12 +125,12 @@ bool Quotas::check(const state::Caller& caller, const mvcc::Command& command, Ap
       done(state::err_no_space().with_reason(kReasonPrefixQuota), nullptr);
       exceeded_prefix_.clear();
     });
-    release(demands);
+    release(*write);
     return false;
   }
   pending_.splice(pending_.end(), spare_, write);
   write->done = std::exchange(done, [this, write](const Status& status, const mvcc::ApplyResult* result) {
-    release(write->demands);
+    release(*write);
     const ApplyDone original = std::exchange(write->done, nullptr);
     spare_.splice(spare_.begin(), pending_, write);
     if (spare_.size() > kSpareWritesMax) spare_.pop_back();
@@ -137,15 +139,19 @@ bool Quotas::check(const state::Caller& caller, const mvcc::Command& command, Ap
   return true;
 }
 
-void Quotas::reserve(const mvcc::Command& command, Lookup lookup, Demands& demands) {
+void Quotas::reserve(const mvcc::Command& command, Lookup lookup, Write& write) {
+  reserving_ = &write;
+  Demands& demands = write.demands;
   if (const auto* put = std::get_if<mvcc::PutRequest>(&command)) add_demands(*put, lookup, demands);
   if (const auto* txn = std::get_if<mvcc::TxnRequest>(&command)) add_demands(*txn, lookup, demands);
   for (const Demand& demand : demands) demand.prefix->second.reserved.add(demand);
 }
 
-void Quotas::release(Demands& demands) {
-  for (const Demand& demand : demands) usage_->release(*demand.prefix, demand);
-  demands.clear();
+void Quotas::release(Write& write) {
+  for (const Demand& demand : write.demands) usage_->release(*demand.prefix, demand, demand.deletions);
+  for (const auto& [sum, bytes] : write.values) *sum -= bytes;
+  write.demands.clear();
+  write.values.clear();
 }
 
 // A reservation is dropped if the new rules do not have its prefix.
@@ -154,11 +160,13 @@ void Quotas::move_reservations(mvcc::PrefixUsage& to) {
     for (const Demand& old : std::exchange(write.demands, {})) {
       for (mvcc::PrefixUsage::Prefix* prefix : to.prefixes_of(old.prefix->first)) {
         if (prefix->first != old.prefix->first) {
-          to.release(*prefix, {});
+          to.release(*prefix, {}, 0);
           continue;
         }
         write.demands.emplace_back(old).prefix = prefix;
         prefix->second.reserved.add(old);
+        prefix->second.deletions = old.prefix->second.deletions;
+        prefix->second.earlier_updates = old.prefix->second.earlier_updates;
         prefix->second.recreations = old.prefix->second.recreations;
       }
     }
@@ -168,6 +176,9 @@ void Quotas::move_reservations(mvcc::PrefixUsage& to) {
 void Quotas::add_demands(const mvcc::PutRequest& put, Lookup lookup, Demands& demands) {
   if (put.key == kCompactionKey) return;
   const auto& prefixes = usage_->prefixes_of(put.key);
+  if (prefixes.empty()) return;
+  int64_t& pending_value = value_bytes_[crc32c(put.key) % value_bytes_.size()];
+  pending_value += reserving_->values.emplace_back(&pending_value, std::ssize(put.value)).second;
   const auto limits_keys = [this](const auto* prefix) { return rules_[prefix->second.pattern].keys != INT64_MAX; };
   int64_t bytes = std::ssize(put.key) + std::ssize(put.value) + kRevisionBytes;
   bool is_new = false;
@@ -180,9 +191,7 @@ void Quotas::add_demands(const mvcc::PutRequest& put, Lookup lookup, Demands& de
   }
   for (mvcc::PrefixUsage::Prefix* prefix : prefixes) {
     Demand& demand = demand_for(demands, prefix);
-    // A pending put may enlarge the value that this one keeps.
-    demand.bytes += put.ignore_value ? std::max(bytes, prefix->second.reserved.largest_put) : bytes;
-    demand.largest_put = std::max(demand.largest_put, bytes);
+    demand.bytes += bytes + (put.ignore_value ? std::min(pending_value, prefix->second.reserved.bytes) : 0);
     ++(is_new ? demand.new_keys : demand.updates);
   }
 }
@@ -205,7 +214,6 @@ void Quotas::add_demands(const mvcc::TxnRequest& txn, Lookup lookup, Demands& de
     demand.bytes = std::max(demand.bytes, one.bytes);
     demand.new_keys = std::max(demand.new_keys, one.new_keys);
     demand.updates = std::max(demand.updates, one.updates);
-    demand.largest_put = std::max(demand.largest_put, one.largest_put);
   }
   for (const Demand& one : larger) demand_for(demands, one.prefix).add(one);
 }

@@ -2,6 +2,7 @@
 // only this member's settings, state and pending writes. It raises no alarm.
 #pragma once
 
+#include <array>
 #include <list>
 #include <memory>
 #include <optional>
@@ -54,10 +55,12 @@ class Quotas {
  private:
   struct Demand : mvcc::PrefixUsage::Reservation {
     mvcc::PrefixUsage::Prefix* prefix = nullptr;  // an entry of usage_
+    uint64_t deletions = 0;                       // of the prefix, when this was reserved
   };
   using Demands = std::vector<Demand>;  // one for each prefix
   struct Write {
     Demands demands;
+    std::vector<std::pair<int64_t*, int64_t>> values;  // what it has added to value_bytes_
     ApplyDone done;
   };
   // Looking a key up is the most expensive step, and is needless for a prefix that is below a quota on bytes alone.
@@ -69,8 +72,8 @@ class Quotas {
   void activate(std::vector<QuotaRule> rules);
 
   bool check(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done);
-  void reserve(const mvcc::Command& command, Lookup lookup, Demands& demands);
-  void release(Demands& demands);
+  void reserve(const mvcc::Command& command, Lookup lookup, Write& write);
+  void release(Write& write);
   void move_reservations(mvcc::PrefixUsage& to);
   void add_demands(const mvcc::PutRequest& put, Lookup lookup, Demands& demands);
   void add_demands(const mvcc::TxnRequest& txn, Lookup lookup, Demands& demands);
@@ -85,6 +88,9 @@ class Quotas {
   std::unique_ptr<mvcc::PrefixUsage> next_usage_;  // null unless a count is in progress
   std::list<Write> pending_;                       // this member's unapplied writes, whose demands are reserved
   std::list<Write> spare_;                         // kept for reuse, so that a write needs no allocation
+  Write* reserving_ = nullptr;                     // set during reserve()
+  // The sizes of the pending values, summed by a hash of their key. A put with ignore_value may keep one of them.
+  std::array<int64_t, 1024> value_bytes_{};
   std::string exceeded_prefix_;
 };
 

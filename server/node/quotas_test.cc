@@ -67,13 +67,18 @@ TEST_F(QuotasTest, APendingWriteCompletesAfterItsQuotaWasRemoved) {
 TEST_F(QuotasTest, APutThatKeepsTheValueCountsThePendingOne) {
   set_rules({{.pattern = "a/", .bytes = 800}});
   ASSERT_EQ(cluster.put(leader, "a/1", ""), Status());
+  ASSERT_EQ(cluster.put(leader, "a/2", ""), Status());
   begin_write("a/1");
-  Status kept;
+  Status kept, other;
   cluster.in_turn(leader, [&](Node& node) {
     node.propose(mvcc::PutRequest{.key = "a/1", .ignore_value = true}, [&](const Status& s, const auto*) { kept = s; });
+    node.propose(mvcc::PutRequest{.key = "a/2", .ignore_value = true},
+                 [&](const Status& s, const auto*) { other = s; });
   });
   finish_write();
+  cluster.run_for(io::kSecond);
   EXPECT_EQ(kept.reason(), kReasonPrefixQuota);
+  EXPECT_EQ(other, Status());
 }
 
 TEST_F(QuotasTest, APendingUpdateOfADeletedKeyCountsAsANewKey) {
@@ -87,6 +92,20 @@ TEST_F(QuotasTest, APendingUpdateOfADeletedKeyCountsAsANewKey) {
   });
   ASSERT_TRUE(cluster.wait([&] { return outcome.has_value(); }));
   EXPECT_EQ(outcome->reason(), kReasonPrefixQuota);
+}
+
+TEST_F(QuotasTest, SteadyUpdatesDoNotOccupyThePlaceOfADeletedKey) {
+  set_rules({{.pattern = "a/", .keys = 2}});
+  for (const char* key : {"a/1", "a/2"}) ASSERT_EQ(cluster.put(leader, key, ""), Status());
+  const ApplyDone update = [&](const Status& status, const mvcc::ApplyResult*) {
+    if (status.is_ok()) cluster.node(leader).propose(mvcc::PutRequest{.key = "a/1"}, update);
+  };
+  cluster.in_turn(leader, [&](Node& node) {
+    for (int i = 0; i < 3; ++i) update(Status(), nullptr);
+    node.propose(mvcc::DeleteRangeRequest{.key = "a/2"}, [](const Status&, const auto*) {});
+  });
+  cluster.run_for(200 * io::kMillisecond);
+  EXPECT_EQ(cluster.put(leader, "a/3", ""), Status());
 }
 
 TEST_F(QuotasTest, ARejectedWriteLeavesNoPrefixBehind) {

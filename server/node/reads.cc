@@ -429,7 +429,8 @@ void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, D
 bool Reads::admit(Job& job, size_t held_bytes, size_t expected_bytes) {
   if (!job.budgeted || !budget_) return true;
   const size_t small = budget_->small_bytes(), largest = budget_->largest().bytes_max;
-  if (held_bytes > largest) {
+  // The pages that a job has encoded lower the limit, so it may always use what it has reserved.
+  if (held_bytes > std::max(largest, job.reservation.bytes)) {
     job.refused_bytes = kNeverFits;
     return false;
   }
