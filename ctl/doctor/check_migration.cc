@@ -41,6 +41,10 @@ class MigrationCheck {
       check_leases();
     }
     check_settings(given);
+    const auto runs_etcd = [](const MemberView& member) { return member.answers && !member.fairlead(); };
+    if (!has_read_settings_ && std::ranges::any_of(survey_.members, runs_etcd))
+      add("settings", Level::kFail, "", "the settings of no member could be read",
+          "pass a member's flags after --, or its variables with --env-file");
     return std::move(findings_);
   }
 
@@ -215,6 +219,10 @@ class MigrationCheck {
     std::ostringstream text;
     text << file.rdbuf();
     settings.variables = parse_environment_file(text.str());
+    if (const std::string name = find_skipped_variable(text.str()); !name.empty())
+      fail(kExitBadArgs,
+           "--env-file: cannot read " + name +
+               "; write each variable as NAME=value on a line of its own, or pass /proc/PID/environ of etcd");
     return settings;
   }
 
@@ -230,7 +238,9 @@ class MigrationCheck {
   }
 
   void add_settings_findings(const EtcdSettings& settings, const std::string& member) {
-    for (Finding& finding : check_etcd_settings(settings, member)) {
+    Findings found = check_etcd_settings(settings, member);
+    has_read_settings_ |= count_findings(found, Level::kUnknown) == 0;
+    for (Finding& finding : found) {
       const auto same = std::ranges::find(findings_, finding.text, &Finding::text);
       if (same == findings_.end())
         findings_.push_back(std::move(finding));
@@ -274,6 +284,7 @@ class MigrationCheck {
   Client client_;
   Survey survey_;
   Findings findings_;
+  bool has_read_settings_ = false;
 };
 
 void check_migration(Context& context) {

@@ -4,7 +4,9 @@
 #include <optional>
 #include <set>
 
+#include "base/text.h"
 #include "base/url.h"
+#include "server/config/flags.h"
 #include "server/config/options.h"
 
 namespace fairlead::ctl {
@@ -121,6 +123,7 @@ class SettingsCheck {
 
 Variables parse_environment_file(std::string_view text) {
   const char separator = text.find('\0') == std::string_view::npos ? '\n' : '\0';
+  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // a byte order mark
   Variables variables;
   while (!text.empty()) {
     const size_t end = std::min(text.find(separator), text.size());
@@ -135,6 +138,22 @@ Variables parse_environment_file(std::string_view text) {
     variables[std::string(trimmed(line.substr(0, equals)))] = value;
   }
   return variables;
+}
+
+std::string find_skipped_variable(std::string_view text) {
+  if (text.find('\0') != std::string_view::npos) return "";
+  const Variables parsed = parse_environment_file(text);
+  const auto is_separator = [](char c) { return std::string_view("\t\r\"'=:;,[").find(c) != std::string_view::npos; };
+  for (std::string line : split(text, '\n')) {
+    if (trimmed(line).starts_with('#')) continue;
+    std::ranges::replace_if(line, is_separator, ' ');
+    for (const std::string& word : split(line, ' ')) {
+      const auto has_name = [&](const server::Flag& flag) { return server::environment_name(flag.name) == word; };
+      if (word.starts_with("ETCD_") && !parsed.contains(word) && std::ranges::any_of(server::all_flags(), has_name))
+        return word;
+    }
+  }
+  return "";
 }
 
 Findings check_etcd_settings(const EtcdSettings& settings, const std::string& member) {

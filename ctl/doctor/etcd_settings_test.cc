@@ -39,6 +39,10 @@ TEST(EtcdSettings, EnvironmentFilesOfBothKindsAreRead) {
   EXPECT_EQ(parse_environment_file("# ETCD_C=3\r\nexport ETCD_A=\"1 2\"\r\nPATH=/bin\nETCD_B='x=y'"), expected);
   using namespace std::string_view_literals;
   EXPECT_EQ(parse_environment_file("ETCD_A=1 2\0ETCD_B=x=y\0"sv), expected);
+  for (const char* text : {"Environment=\"ETCD_PROXY=on\"", "- ETCD_PROXY=on", "ETCD_PROXY: on", "- name: ETCD_PROXY",
+                           "export ETCD_A=1 ETCD_PROXY=on"})
+    EXPECT_EQ(find_skipped_variable(text), "ETCD_PROXY") << text;
+  EXPECT_EQ(find_skipped_variable("# ETCD_PROXY=on\nETCD_NAME=ETCD_01\nARGS=$ETCD_DATA_DIR"), "");
 }
 
 }  // namespace

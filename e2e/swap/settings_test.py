@@ -125,6 +125,11 @@ def test_check_migration_reports_values_that_stop_a_member(work, variable):
     assert any(line.startswith("fail settings") for line in findings(etcd_cluster(work, 1), "--env-file", work / "etcd.env", code=1))
 
 
+def test_check_migration_fails_if_it_cannot_read_any_settings(work):
+    cluster = etcd_cluster(work, 1)
+    assert any("settings of no member" in line for line in findings(cluster, "--", f"--config-file={work / 'absent'}", code=1))
+
+
 def test_check_migration_credits_a_file_only_to_its_member(work):
     cluster = etcd_cluster(work, 3)
     (work / "etcd.env").write_text("ETCD_NAME=m1\n")

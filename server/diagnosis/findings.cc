@@ -164,7 +164,12 @@ void check_stalled_writes(const Survey& s, Findings& out) {
 }
 
 void judge_alarms(const Survey& s, Findings& out) {
-  if (!s.alarms_error.empty() && s.alarms.empty())
+  // Listing the alarms commits an entry, so its timeout can be the only sign of a stalled disk.
+  const bool reads_work = std::ranges::all_of(s.members, [](const MemberView& v) { return v.read_error.empty(); });
+  if (reads_work && s.alarms_error.find("timed out") != std::string::npos)
+    out.push_back({"alarms", Level::kFail, "", "cannot commit the entry that lists the alarms: " + s.alarms_error,
+                   "writes may be stalled: check the members' disks, and run the command again"});
+  else if (!s.alarms_error.empty() && s.alarms.empty())
     out.push_back({"alarms", Level::kWarn, "", "cannot list alarms: " + s.alarms_error, "run the command again"});
   for (const pb::AlarmMember& a : s.alarms) {
     bool full = a.alarm() == pb::NOSPACE;

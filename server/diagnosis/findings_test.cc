@@ -137,6 +137,12 @@ TEST(Findings, LeaderReadsLagAndAnotherCluster) {
   EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail cluster-id 10.0.0.9:2379"}));
 }
 
+TEST(Findings, AnAlarmListThatTimesOutMeansThatWritesDoNotCommit) {
+  Survey s = healthy();
+  s.alarms_error = "timed out";
+  EXPECT_EQ(worst(diagnose_all(s)), Level::kFail);
+}
+
 TEST(Findings, AlarmsAndQuota) {
   Survey s = healthy();
   pb::AlarmMember alarm;
