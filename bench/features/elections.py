@@ -94,8 +94,9 @@ def disturb(condition: Condition, clusters: list[Cluster], disk: Path) -> None:
         if condition.stalls_disk:
             stack.callback(harness.run, "fsfreeze", "--unfreeze", disk)
             harness.run("fsfreeze", "--freeze", disk)
-        for cluster in clusters if condition.pauses_leader else ():
-            stack.enter_context(cluster.leader().paused())
+        # All leaders are found first, so that the search for one does not lengthen the pause of another.
+        for leader in [cluster.leader() for cluster in clusters if condition.pauses_leader]:
+            stack.enter_context(leader.paused())
         time.sleep(0.5)
     time.sleep(0.5)
 
@@ -133,6 +134,8 @@ def count_elections(condition: Condition, programs: dict[str, Path], seconds: fl
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             disturb(condition, clusters, disk)
+        for line in (line for member in clusters[0] for line in member.lines("does not acknowledge|lost the leader")):
+            print(line)
         if any(highest(cluster, "revision") < seconds for cluster in clusters):
             raise BenchError("a cluster completed almost no writes")
         return {name: highest(cluster, "raft_term") - term for name, cluster, term in zip(programs, clusters, terms, strict=True)}
