@@ -9,11 +9,14 @@ are fast, even in another clone.
 import argparse
 import concurrent.futures
 import hashlib
+import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -68,40 +71,74 @@ class LintCache:
         return self.folder / digest.hexdigest()[:32]
 
 
+def includes_of(path: pathlib.Path) -> set[str]:
+    return {found.decode() for found in INCLUDE.findall(path.read_bytes())}
+
+
 def included_headers(files: list[str], root: pathlib.Path) -> set[str]:
-    """Returns the headers that a listed source includes. They are checked with that source and need no separate run."""
+    """Returns the headers that a listed source includes, directly or through listed headers. They need no separate run."""
+    headers = {name for name in files if name.endswith(".h")}
     included: set[str] = set()
-    for name in files:
-        if name.endswith(".cc"):
-            included.update(found.decode() for found in INCLUDE.findall((root / name).read_bytes()))
-    return {name for name in files if name.endswith(".h") and name in included}
+    waiting = [name for name in files if name.endswith(".cc")]
+    while waiting:
+        found = (includes_of(root / waiting.pop()) & headers) - included
+        included |= found
+        waiting += found
+    return included
+
+
+def batches(files: list[str], build: pathlib.Path) -> list[list[str]]:
+    """Groups the files as the unity build in `build` does, so the files of a group have different local names."""
+    rest, groups = set(files), []
+    for unit in sorted(build.glob("**/*.unity/*.cc")):
+        if group := includes_of(unit) & rest:
+            groups.append(sorted(group))
+            rest -= group
+    return groups + [[name] for name in sorted(rest)]
 
 
 def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs: int) -> Iterator[str]:
+    """Most of the time goes into the same library headers, so related files are first checked as one.
+
+    If that has a finding, they are checked separately, which also gives the right file names and line numbers.
+    """
     program = "clang-tidy-22"
     headers = included_headers(files, ROOT)
     header_filter = "^(.*/)?(" + "|".join(map(re.escape, sorted(headers))) + ")$" if headers else "^$"
     version = subprocess.run([program, "--version"], check=True, capture_output=True).stdout
     clean = LintCache(ROOT, cache, version + (ROOT / ".clang-tidy").read_bytes())
+    stamps = {name: clean.stamp(name) for name in files if name not in headers}
+    commands = {entry["file"]: entry["command"] for entry in json.loads((build / "compile_commands.json").read_text())}
 
-    def check(name: str) -> str:
-        stamp = clean.stamp(name)
-        if stamp.exists():
-            return ""
-        run = subprocess.run(
-            [program, "-p", str(build), "--quiet", f"--header-filter={header_filter}", "--extra-arg=-Wno-everything", name],
+    def run(*args: str) -> str:
+        options = "--quiet", "--config-file=.clang-tidy", f"--header-filter={header_filter}", "--extra-arg=-Wno-everything"
+        done = subprocess.run(
+            [program, *options, f"--extra-arg=-isystem{build / 'generated'}", *args],  # The checks skip system headers.
             cwd=ROOT,
+            env={**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864"},  # saves page faults
             capture_output=True,
             text=True,
             check=False,
         )
-        if run.returncode == 0:
-            stamp.touch()
-            return ""
-        return run.stdout.strip() or f"{name}: {run.stderr.strip()}"
+        return "" if done.returncode == 0 else done.stdout.strip() or f"{args[0]}: {done.stderr.strip()}"
+
+    def pass_together(names: list[str]) -> bool:
+        if len(names) < 2 or not (command := commands.get(str(ROOT / names[0]))):
+            return False
+        # The files are concatenated instead of included, because some checks look only at the main file.
+        with tempfile.NamedTemporaryFile(suffix=".cc", buffering=0) as unit:
+            unit.write(b"\n".join((ROOT / name).read_bytes() for name in names))
+            return not run(unit.name, "--", *shlex.split(command.rpartition(" -o ")[0])[1:])
+
+    def check(names: list[str]) -> str:
+        findings = {} if pass_together(names) else {name: run(name, "-p", str(build)) for name in names}
+        for name in names:
+            if not findings.get(name):
+                stamps[name].touch()
+        return "\n".join(filter(None, findings.values()))
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        yield from filter(None, pool.map(check, [name for name in files if name not in headers]))
+        yield from filter(None, pool.map(check, batches([name for name, stamp in stamps.items() if not stamp.exists()], ROOT / "build")))
 
 
 def ruff(files: list[str]) -> list[str]:

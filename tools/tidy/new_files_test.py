@@ -1,5 +1,7 @@
 """Tests the file selection and the result cache of new_files.py."""
 
+import json
+
 import new_files
 import pytest
 
@@ -76,6 +78,21 @@ def test_a_header_is_read_with_a_source_that_includes_it(repo):
     repo.write("a/b.h", "int b;\n")
     repo.write("a/a.cc", '#include "a/a.h"\n')
     assert new_files.included_headers(["a/a.h", "a/b.h", "a/a.cc"], repo.root) == {"a/a.h"}
+
+
+def test_a_finding_in_a_batch_names_its_file_and_is_not_cached(repo, monkeypatch):
+    repo.write(".clang-tidy", (new_files.ROOT / ".clang-tidy").read_text())
+    monkeypatch.setattr(new_files, "ROOT", repo.root)
+    repo.write("a/good.cc", "namespace n { int f(); }\n")
+    repo.write("a/bad.cc", "namespace n { int g(); }\nusing n::g;\n")
+    repo.write("build/a/a.unity/good.cc", '#include "a/good.cc"\n#include "a/bad.cc"\n')
+    files, build = ["a/bad.cc", "a/good.cc"], repo.root / "build"
+    entries = [{"directory": str(repo.root), "file": str(repo.root / name), "command": f"c++ -o a.o -c {name}"} for name in files]
+    repo.write("build/compile_commands.json", json.dumps(entries))
+    assert new_files.batches([*files, "b.cc"], build) == [files, ["b.cc"]]
+    for _ in range(2):
+        (finding,) = new_files.clang_tidy(files, build, build / "cache", 1)
+        assert "a/bad.cc:2:" in finding and "misc-unused-using-decls" in finding
 
 
 def test_tests_are_recognized_by_their_names():
