@@ -76,8 +76,17 @@ class SettingsCheck {
   }
 
   void note_differences(const server::Options& options, const Variables& variables) {
-    for (const std::string& warning : std::set(options.warnings.begin(), options.warnings.end()))
-      add(warning.find("is unknown") == std::string::npos ? Level::kOk : Level::kWarn, warning, "");
+    for (const std::string& warning : std::set(options.warnings.begin(), options.warnings.end())) {
+      const auto mentions = [text = lower_case(warning)](const char* word) {
+        return text.find(word) != std::string::npos;
+      };
+      // etcd also reads the names of its Go fields, such as ClientTLSInfo.CRLFile.
+      if (mentions("is unknown") && (mentions("transport-security") || mentions("tlsinfo")))
+        add(Level::kFail, warning,
+            "etcd may restrict access with this key; remove it, or use a flag with the same effect");
+      else
+        add(mentions("is unknown") ? Level::kWarn : Level::kOk, warning, "");
+    }
     if (options.force_new_cluster)
       add(Level::kFail, "--force-new-cluster is set, so this member would remove all others when it starts",
           "remove the flag before the migration");

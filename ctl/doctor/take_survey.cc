@@ -99,7 +99,8 @@ class Surveyor {
     for_all_at_once(tried, [&](auto& one) { one.second = connects(one.first); });
     for (const auto& [endpoint, connected] : tried) {
       if (!connected) continue;
-      if (client_.log_in_at(endpoint).ok()) return;
+      login_ = client_.log_in_at(endpoint);
+      if (login_.ok()) return;
     }
   }
 
@@ -123,6 +124,8 @@ class Surveyor {
     v.round_trip_seconds = seconds_since(begin);
     v.error = status.ok() ? "" : diagnose_misconfiguration(options_, endpoint, status);
     if (!status.ok() && v.error.empty()) v.error = short_error(status);
+    if (!login_.ok() && is_transient(login_) && is_etcd_error(status, "user name is empty"))
+      v.error = "it responds, but the login failed, which needs a quorum with working disks: " + short_error(login_);
     if (client_.has_login() && client_.token().empty() && is_transient(status) && connects(endpoint))
       v.error += "; it accepts connections, but a login needs a quorum, which the cluster may have lost";
   }
@@ -299,6 +302,7 @@ class Surveyor {
   const SurveyOptions& what_;
   std::string& token_;
   Client client_;
+  grpc::Status login_;  // of the last attempt
   std::mutex mutex_;  // Guards the survey's alarms.
   Survey survey_;
 };

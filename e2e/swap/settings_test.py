@@ -4,7 +4,7 @@ import json
 import secrets
 
 import pytest
-from harness import Cluster, Member, free_port, programs, request, run, wait_for
+from harness import Cluster, Member, Pki, free_port, programs, request, run, wait_for
 from swapping import IMPORTED, VERSIONS, etcd_cluster, files_of, replace
 
 
@@ -194,3 +194,36 @@ def test_merge_keys_in_a_configuration_file_mean_what_they_mean_to_etcd(work, li
         )
         names.append(member.start().call("cluster/member/list")["members"][0]["name"])
     assert names[0] == names[1] != "default"
+
+
+def test_allowed_names_of_clients_still_apply(work):
+    pki = Pki(work / "pki")
+    allowed, other = pki.issue("allowed"), pki.issue("other")
+    member = Member(work, tls=allowed, flags=[f"--config-file={work / 'config.json'}"])
+    security = {"cert-file": allowed.cert, "key-file": allowed.key, "trusted-ca-file": allowed.ca, "allowed-cn": ["allowed"]}
+    urls = {"listen-client-urls": member.url, "advertise-client-urls": member.url, "listen-peer-urls": member.peer_url}
+    (work / "config.json").write_text(json.dumps({**urls, "data-dir": member.data, "client-transport-security": security}, default=str))
+    for member.program in (programs.etcd(), programs.FAIRLEAD):
+        member.start()
+        with pytest.raises(OSError):
+            request("GET", member.url + "/version", context=other.context())
+        member.stop()
+
+
+def test_check_migration_fails_for_a_tls_setting_that_would_be_ignored(work):
+    (work / "config.yaml").write_text("ClientTLSInfo: {CRLFile: revoked.crl}")
+    report = findings(etcd_cluster(work, 1), "--", f"--config-file={work / 'config.yaml'}", code=1)
+    assert any(line.startswith("fail settings: config file key ClientTLSInfo") for line in report)
+
+
+@pytest.mark.parametrize("folder", ["member", "member/snap"])
+def test_a_volume_inside_the_data_directory_is_refused_before_the_import(private_mounts, work, folder):
+    (member,) = etcd_cluster(work, 1)
+    member.stop()
+    before = files_of(member.data)
+    run("mount", "--bind", member.data / folder, member.data / folder)
+    replace([member])
+    code = member.wait()
+    run("umount", member.data / folder)
+    assert code == 1 and "on another mount" in member.log()
+    assert files_of(member.data) == before

@@ -27,6 +27,7 @@ const std::map<std::string, std::map<std::string, std::string>> kSections = {
       {"client-cert-auth", "client-cert-auth"},
       {"trusted-ca-file", "trusted-ca-file"},
       {"auto-tls", "auto-tls"},
+      {"allowed-cn", "fairlead-client-cert-allowed-cn"},
       {"allowed-hostname", "client-cert-allowed-hostname"}}},
     {"peer-transport-security",
      {{"cert-file", "peer-cert-file"},

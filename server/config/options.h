@@ -97,6 +97,7 @@ struct Options {
   // security
   std::string cert_file, key_file, client_cert_file, client_key_file, trusted_ca_file, client_crl_file;
   std::string client_cert_allowed_hostname;
+  std::string fairlead_client_cert_allowed_cn;
   bool client_cert_auth = false;
   bool auto_tls = false;
   std::string peer_cert_file, peer_key_file, peer_client_cert_file, peer_client_key_file, peer_trusted_ca_file;

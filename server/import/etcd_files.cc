@@ -1,5 +1,7 @@
 #include "server/import/etcd_files.h"
 
+#include <cerrno>
+#include <cstring>
 #include <optional>
 #include <utility>
 
@@ -126,6 +128,12 @@ Status EtcdFiles::lock_database() {
 
 Result<TakenOver> EtcdFiles::import(const io::World& world, OnProgress on_progress) {
   CHECK(needs_import_, "etcd's data was already imported");
+  // Linux compares the mounts before it looks for the file, so renaming a missing file is a test without any effect.
+  const Status probe = world.disk->rename(args_.dir + "/member/snap/.mount-probe", args_.dir + "/.mount-probe");
+  if (probe.message().ends_with(std::strerror(EXDEV)))
+    return failed_precondition(args_.dir +
+                               "/member/snap is on another mount than the data directory, where Fairlead keeps its "
+                               "files; put the whole data directory on one volume. etcd's files are unchanged");
   database_lock_.reset();
   TakeOverArgs args = args_;
   args.on_progress = std::move(on_progress);

@@ -42,7 +42,8 @@ Status check_survivor(io::Disk& disk, const std::string& dir) {
   if (disk.exists(dir + "/manifest")) return {};
   if (is_etcd_directory(disk, dir))
     return failed_precondition(dir +
-                               " is an etcd data directory. Restore its database as a snapshot without a checksum: "
+                               " is an etcd data directory. Unless another member has newer data, restore its database "
+                               "as a snapshot without a checksum: "
                                "snapshot restore --skip-hash-check " +
                                dir + "/member/snap/db");
   if (storage::is_data_directory(disk, dir))

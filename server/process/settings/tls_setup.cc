@@ -33,6 +33,7 @@ tls::Config client_config(const Options& o) {
   c.trusted_ca_file = o.trusted_ca_file;
   c.crl_file = o.client_crl_file;
   c.client_cert_auth = o.client_cert_auth;
+  c.allowed_names = split_list(o.fairlead_client_cert_allowed_cn);
   c.allowed_hostnames = split_list(o.client_cert_allowed_hostname);
   return c;
 }
