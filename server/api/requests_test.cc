@@ -134,6 +134,7 @@ TEST_F(RequestsTest, TheSlowestAreKeptWithTheirStages) {
   ASSERT_TRUE(put("quick").is_ok());
   etcdserverpb::RangeRequest range;
   range.set_key("quick");
+  range.set_range_end("quicl");  // A sole voter reads a single key at once, without any stages.
   ASSERT_TRUE(call("/etcdserverpb.KV/Range", range).is_ok());
   std::vector<telemetry::SlowRequest> calls = api_->requests().slowest();
   ASSERT_EQ(calls.size(), 2u);
