@@ -14,7 +14,7 @@ namespace fairlead::net {
 namespace {
 
 constexpr size_t kHeaderOverheadBytes = 32;  // RFC 9113, 6.5.2
-constexpr size_t kStatusMessageBytesMax = 2048;
+constexpr size_t kStatusMessageBytesMax = 64 * 1024;
 constexpr size_t kPackOnLoopMax = 64 * 1024;  // a millisecond
 
 // The usual header blocks, encoded with HPACK. The first bytes are ":status: 200" and the name "content-type" from the
@@ -486,7 +486,7 @@ void GrpcCall::set_error_metadata(std::string name, std::string value) {
   put_proto_bytes(error_metadata_, 2, value);
 }
 
-// A message can quote the request, and some clients close the connection after headers of about 10 KB.
+// A message can quote the request, which may have megabytes. Shorter messages stay whole, as on etcd.
 static std::string_view short_message(const Status& status) {
   const std::string_view text = status.message();
   size_t size = kStatusMessageBytesMax;

@@ -189,7 +189,7 @@ TEST_F(Http2, ALongErrorNeedsNoWindowAndIsSplitIntoFrames) {
   connect();
   send(kHello + ask_for(1, 100'000));
   send(whole_call(3, "/t.S/Fail", std::string(12'000, '%')));
-  EXPECT_EQ(responses()[3].fields["grpc-message"], repeated("%25", 2048));
+  EXPECT_EQ(responses()[3].fields["grpc-message"], repeated("%25", 12'000));
   EXPECT_GT(responses()[3].fields["grpc-status-details-bin"].size(), h2::kPayloadBytesMax);
 }
 

@@ -14,7 +14,7 @@ if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster COLD_SOURCES cluster_for_test.cc DEPS peer_message_tap fairlead_node fairlead_io_sim)
 endif()
 fairlead_test(node_test
-  SOURCES change_feed_test.cc group_commit_test.cc snapshot_catch_up_test.cc
+  SOURCES change_feed_test.cc group_commit_test.cc read_barrier_test.cc snapshot_catch_up_test.cc
   SOURCES snapshot_install_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc
     repair_test.cc space_test.cc stages_test.cc start_guard_test.cc v2_store_test.cc
   SOURCES auth_test.cc failover_test.cc fairness_test.cc memory_test.cc import_test.cc quotas_test.cc
