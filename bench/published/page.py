@@ -65,6 +65,7 @@ SMALL_REQUESTS = [
 ]
 KILLED = Figure("failover", "failover", "gap_ms", "Pause when the leader's process is killed", "ms")
 LOST = Figure("failover", "failover-lost", "gap_ms", "Pause when the leader's machine is lost", "ms")
+LOST_WHILE_IDLE = Figure("failover", "failover-idle", "gap_ms", "Time until a write succeeds if the machine is lost while idle", "ms")
 # These loads are measured because they are among Fairlead's weakest.
 WEAK_SPOTS = [
     Figure("handshakes", "connect-tls-p384", CPU, "CPU time per TLS handshake with P-384", "µs"),
@@ -72,7 +73,7 @@ WEAK_SPOTS = [
     Figure("connections", "crowd-put", "disk_bytes_per_op", "Bytes written to disk per put, with many connections", "B"),
 ]
 MIX = [MIX_CPU_EVERYDAY, MIX_CPU_SATURATED, MIX_THROUGHPUT, DISK]
-FIGURES = [*MIX, *CASES, *CASES_CPU, *SMALL_REQUESTS, KILLED, LOST, *WEAK_SPOTS]
+FIGURES = [*MIX, *CASES, *CASES_CPU, *SMALL_REQUESTS, KILLED, LOST, LOST_WHILE_IDLE, *WEAK_SPOTS]
 
 CHARTS = {  # The file name, the caption, and the title of each panel.
     "cpu.svg": (
@@ -225,11 +226,12 @@ between two acknowledged puts.
 
 When the leader's process is killed, Linux closes its connections. Fairlead's followers react to that at once, while etcd's wait for \
 the election timeout. Fairlead's pause grows with the leader's memory, which Linux frees first. When the leader's machine is lost, its \
-packets are dropped and no connection is closed. Both servers then wait for a randomized election timeout, and Fairlead has no advantage.
+packets are dropped and no connection is closed. Fairlead's followers then [notice](../guarantees.md#failover) that the \
+machine acknowledges nothing. Both servers have their default timeouts, and etcd would fail over sooner with a shorter `--election-timeout`.
 
 ![Pause in writes after the leader fails](failover.svg)
 
-{r.table([KILLED, LOST])}
+{r.table([KILLED, LOST, LOST_WHILE_IDLE])}
 
 ## Where etcd wins
 
@@ -251,7 +253,7 @@ def readme_block(results: Results) -> str:
     lost = (
         f"When its machine is lost, they pause for {r.pause(LOST, US)} (etcd: {r.pause(LOST, THEM)})."
         if r.measured([LOST])
-        else "When its machine is lost, both wait for the election timeout."
+        else "The loss of its machine was not measured."
     )
     return wrap(f"""\
 - **CPU per write:** {times(r.gain(MIX_CPU_EVERYDAY))} times less than etcd for Kubernetes' mix of requests at an everyday \

@@ -6,14 +6,15 @@ import time
 from collections.abc import Callable, Sequence
 
 import bounds
-from cluster import Cluster, Member, harness, wait_for
+from cluster import BenchError, Cluster, Member, harness, wait_for
 from figures import Row
 from lost_machine import lose_machine
 from namespaces import namespace
 from runner import Contender, Runner, alternating, say
 
 RATE = 1000
-KILLED, LOST = "failover", "failover-lost"
+KILLED, LOST, LOST_WHILE_IDLE = "failover", "failover-lost", "failover-idle"
+SCENARIOS = KILLED, LOST, LOST_WHILE_IDLE
 
 
 def measure(runner: Runner, cluster: Cluster, fail: Callable[[Member], object]) -> Row:
@@ -28,16 +29,31 @@ def measure(runner: Runner, cluster: Cluster, fail: Callable[[Member], object]) 
     return {"gap_ms": row["gap_ms"], "unacknowledged": row["errors"]}
 
 
+def measure_idle(cluster: Cluster) -> Row:
+    """Writes only after the election, because a forwarded put would help its follower to notice the loss."""
+    leader, follower = bounds.leader_and_follower(cluster)
+    time.sleep(1)
+    old_leader = follower.status()["leader"]
+    start = time.monotonic()
+    lose_machine(leader)
+    while follower.status().get("leader", old_leader) == old_leader:
+        if time.monotonic() > start + 30:
+            raise BenchError("no leader was elected within 30 s")
+        time.sleep(0.005)
+    follower.put("probe", "")
+    return {"gap_ms": (time.monotonic() - start) * 1000}
+
+
 def can_drop_packets() -> bool:
     return bool(shutil.which("nft")) and harness.run("unshare", "--net", "true", code=None).returncode == 0
 
 
 def run(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
     """Each round has a new cluster, because Fairlead limits how often it skips the election timeout."""
-    for scenario in filter(runner.wanted, (KILLED, LOST)):
-        lost = scenario == LOST
+    for scenario in filter(runner.wanted, SCENARIOS):
+        lost = scenario != KILLED
         if lost and not can_drop_packets():
-            say(f"skipping {LOST}, which needs root and nft (Debian: nftables)")
+            say(f"skipping {scenario}, which needs root and nft (Debian: nftables)")
             continue
         for contender in alternating(contenders, rounds):
             with (
@@ -45,4 +61,6 @@ def run(runner: Runner, contenders: Sequence[Contender], rounds: int) -> None:
                 namespace("net") if lost else contextlib.nullcontext(),
                 runner.clusters([contender], 3) as (cluster,),
             ):
-                runner.add(measure(runner, cluster, lose_machine if lost else Member.kill), scenario, contender["name"])
+                fail = lose_machine if lost else Member.kill
+                row = measure_idle(cluster) if scenario == LOST_WHILE_IDLE else measure(runner, cluster, fail)
+                runner.add(row, scenario, contender["name"])

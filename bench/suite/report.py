@@ -23,6 +23,7 @@ FOOTPRINT = [*MEMORY, ("restart to first linearizable read", "memory", "restart_
              ("bytes of memory per lease", "lease-grant", "memory_bytes_per_thing")]
 FAILOVER = [("gap in writes when the leader is killed, ms", "failover", "gap_ms"),
             ("gap in writes when its machine is lost, ms", "failover-lost", "gap_ms"),
+            ("the same in an idle cluster, ms", "failover-idle", "gap_ms"),
             ("puts that failed or were still unanswered after a failover", "failover", "unacknowledged")]
 PAUSES = [("p99.9 without housekeeping, ms", "housekeeping-none", "p999_ms"),
           *((f"{text}: {figure}", scenario, column) for scenario, text in HOUSEKEEPING.items()

@@ -75,6 +75,7 @@ MAIN_TARGETS = [
     Target("TLS 1.2 and 1.3: sessions that were not resumed", "resume-tls", "not_resumed", 0, ""),
     Target("gap in writes after `kill -9` of the leader", "failover", "gap_ms", 1 / 10),
     Target("gap in writes after the loss of the leader's machine", "failover-lost", "gap_ms", 1 / 4),
+    Target("the same in an idle cluster", "failover-idle", "gap_ms", 1 / 4),
     *(
         Target(f"p99.9 during {text}", scenario, "p999_ms", most, reference)
         for scenario, text in HOUSEKEEPING.items()
