@@ -80,6 +80,11 @@ class Pki:
         )
         return self._paths(name, name)
 
+    def renew_ca(self, name: str = "ca", *, extension: str = "") -> None:
+        """Replaces the CA's certificate by one with the same subject and key."""
+        options = [f"-addext={extension}"] if extension else []
+        self._openssl("req", "-x509", "-key", f"{name}.key", *options, "-subj", f"/CN={name}", "-days", 3, "-out", f"{name}.crt")
+
     def issue(
         self,
         name: str,
@@ -93,6 +98,7 @@ class Pki:
         start: str = "",
         end: str = "",
         key: str = "ec",
+        authority_key: str = "",
     ) -> Certificate:
         """Creates the CA if necessary. `cn` defaults to `name`, empty values are omitted, and times look like 20260101000000Z."""
         if not (self.directory / f"{ca}.crt").exists():
@@ -101,7 +107,9 @@ class Pki:
         extensions = [f"-addext={field}={value}" for field, value in (("subjectAltName", names), ("extendedKeyUsage", usage)) if value]
         self._openssl("req", *NEW_KEY[key], "-subj", "/" + subject, *extensions, "-keyout", f"{name}.key", "-out", f"{name}.csr")
         validity = [f"-enddate={end}" if end else f"-days={days}", *([f"-startdate={start}"] if start else [])]
-        self._sign(ca, "-notext", "-in", f"{name}.csr", "-out", f"{name}.crt", *validity)
+        (self.directory / f"{name}.ext").write_text(f"authorityKeyIdentifier={authority_key}")
+        identifier = [f"-extfile={name}.ext"] if authority_key else []
+        self._sign(ca, "-notext", "-in", f"{name}.csr", "-out", f"{name}.crt", *validity, *identifier)
         return self._paths(name, ca)
 
     def revoke(self, name: str, *, ca: str = "ca") -> None:

@@ -1,5 +1,7 @@
 """Certificates that etcd accepts, and that OpenSSL's default rules would reject."""
 
+import dataclasses
+
 import pytest
 from harness import CallError, Cluster, Member, etcdctl, programs, run
 
@@ -56,4 +58,54 @@ def test_name_constraints_apply_to_alternative_names_only(work, pki, server):
     member.put("key", "value")
     member.client_tls = pki.issue("outside", names="DNS:app.example.org")
     with pytest.raises((CallError, OSError)):
+        member.put("key", "value")
+
+
+def serve_with(work, server, certificate):
+    flags = certificate.client_auth_flags()
+    cluster = Cluster(work, 2, program=program_of(server), tls=certificate, peer_tls=certificate, flags=flags)
+    for member in cluster:
+        member.spawn()
+    cluster[0].wait_until("a write", lambda: etcdctl(*cluster[0].client_flags(), "put", "key", "value"))
+    run(programs.FAIRLEADCTL, *cluster[0].client_flags(), "put", "key", "value")
+
+
+@both_servers
+@pytest.mark.parametrize(("authority_key", "extension"), [("keyid,issuer:always", ""), ("keyid", "subjectKeyIdentifier=01:02")])
+def test_a_renewed_ca(work, pki, server, authority_key, extension):
+    certificate = pki.issue("all", authority_key=authority_key)
+    pki.renew_ca(extension=extension)
+    serve_with(work, server, certificate)
+
+
+@both_servers
+def test_a_certificate_with_the_subject_of_its_ca(work, pki, server):
+    serve_with(work, server, pki.issue("all", cn="ca", authority_key="none"))
+
+
+@both_servers
+@pytest.mark.parametrize("authority_key", ["none", "keyid,issuer:always"])
+@pytest.mark.parametrize("cn", ["ca", "app"])
+@pytest.mark.parametrize("fault", ["another CA", "expired", "for servers", "CA for servers", "CA may not sign", "CA for other names"])
+def test_the_name_of_a_trusted_ca_is_not_enough(work, pki, server, authority_key, cn, fault):
+    own = pki.issue("server", ca="servers")
+    pki.ca()
+    pki.ca("other", cn="ca")
+    options = {
+        "another CA": {"ca": "other"},
+        "expired": {"start": "20200101000000Z", "end": "20210101000000Z"},
+        "for servers": {"usage": "serverAuth"},
+    }
+    client = pki.issue("client", cn=cn, authority_key=authority_key, **options.get(fault, {}))
+    extensions = {
+        "CA for servers": "extendedKeyUsage=serverAuth",
+        "CA may not sign": "keyUsage=digitalSignature",
+        "CA for other names": "nameConstraints=critical,permitted;DNS:etcd.test",
+    }
+    pki.renew_ca(extension=extensions.get(fault, ""))
+    trusted = work / "trusted.crt"
+    trusted.write_text(own.ca.read_text() + (pki.directory / "ca.crt").read_text())
+    member = Member(work, program=program_of(server), tls=own, flags=[f"--trusted-ca-file={trusted}"]).start()
+    member.client_tls = dataclasses.replace(client, ca=own.ca)
+    with pytest.raises(OSError):
         member.put("key", "value")

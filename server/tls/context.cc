@@ -87,6 +87,7 @@ bool is_accepted_by_go(X509_STORE_CTX* store, bool from_server) {
   const bool is_leaf = X509_STORE_CTX_get_error_depth(store) == 0;
   if (X509_STORE_CTX_get_error(store) == X509_V_ERR_INVALID_PURPOSE)
     return may_be_used(certificate, is_leaf, from_server);
+  if (is_issued_by_ca_of_same_name(store, from_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) return true;
   const char* host = X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(store), 0);
   return X509_STORE_CTX_get_error(store) == X509_V_ERR_HOSTNAME_MISMATCH && is_leaf && host != nullptr &&
          certificate_matches(certificate, host);
@@ -120,6 +121,7 @@ Status load_authorities(SSL_CTX* ctx, const Config& config, std::string_view pem
   }
   const Result<x509::Chain> list = x509::parse_certificates(pem, /*strict=*/false);
   if (!list.is_ok()) return invalid_argument("tls: no certificate in " + config.trusted_ca_file);
+  X509_STORE_set_check_issued(store, has_likely_issued);
   std::set<unsigned long> names;  // hashes
   for (const std::shared_ptr<X509>& one : *list) {
     // A signature costs as much as the rest of the check, so it is looked at twice only where that decides something.
