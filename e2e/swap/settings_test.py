@@ -227,3 +227,12 @@ def test_a_volume_inside_the_data_directory_is_refused_before_the_import(private
     run("umount", member.data / folder)
     assert code == 1 and "on another mount" in member.log()
     assert files_of(member.data) == before
+
+
+@pytest.mark.parametrize("path", ["member", "member/snap", "member/snap/db"])
+def test_a_broken_link_is_not_an_empty_data_directory(work, path):
+    member = Member(work)
+    (member.data / path).parent.mkdir(parents=True)
+    (member.data / path).symlink_to(work / "not-mounted")
+    assert member.spawn().wait() == 1
+    assert "is a broken link" in member.log()

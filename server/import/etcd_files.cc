@@ -1,5 +1,6 @@
 #include "server/import/etcd_files.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <optional>
@@ -10,6 +11,23 @@
 #include "server/storage/store.h"
 
 namespace fairlead::import {
+namespace {
+
+// A link to a volume that is not mounted must not look like an empty data directory.
+Status check_no_broken_link(io::Disk& disk, std::string path) {
+  for (const std::string name : {"member", "snap", "db"}) {
+    const Result<std::vector<std::string>> names = disk.list(path);
+    if (!names.is_ok() || !std::ranges::binary_search(*names, name)) break;
+    path += "/" + name;
+    if (!disk.exists(path))
+      return failed_precondition(path +
+                                 " is a broken link, or cannot be reached. Make etcd's files available there, or "
+                                 "remove the link to start without data");
+  }
+  return {};
+}
+
+}  // namespace
 
 Result<std::unique_ptr<EtcdFiles>> EtcdFiles::open(const io::World& world, TakeOverArgs args) {
   std::unique_ptr<EtcdFiles> files(new EtcdFiles(world, std::move(args)));
@@ -67,7 +85,9 @@ Status EtcdFiles::inspect_without_manifest(DatabaseFile database, bool retired) 
                      "restore the complete directory, or remove the member and add it again with an empty data "
                      "directory");
   needs_import_ = database == DatabaseFile::kEtcd;
-  if (needs_import_ || !has_etcd_wal(*world_.disk, args_.dir, args_.wal_dir)) return {};
+  if (needs_import_) return {};
+  RETURN_IF_ERROR(check_no_broken_link(*world_.disk, args_.dir));
+  if (!has_etcd_wal(*world_.disk, args_.dir, args_.wal_dir)) return {};
   return failed_precondition("etcd's WAL exists, but its database " + database_path(args_.dir) +
                              " does not. Check --data-dir, or start etcd once so that it rebuilds the database");
 }
