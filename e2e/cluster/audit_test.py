@@ -130,10 +130,12 @@ def test_reads_are_logged_on_request(work):
 
 def test_bad_settings_are_refused(work):
     first = start(work)[0]
+    run("mkfifo", work / "pipe")
     for flags, error in [
         (["--fairlead-audit-log-strict"], "needs --fairlead-audit-log"),
         ([f"--fairlead-audit-log={work / 'a'}", "--fairlead-audit-log-events=write"], "choose from writes"),
         (["--fairlead-audit-log=/dev/stdout"], "not a regular file"),
+        ([f"--fairlead-audit-log={work / 'pipe'}"], "not a regular file"),
         ([f"--fairlead-audit-log={work}"], "--fairlead-audit-log: "),
         (first.flags, "each member needs its own file"),
     ]:

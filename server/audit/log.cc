@@ -1,6 +1,8 @@
 #include "server/audit/log.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 namespace fairlead::audit {
@@ -36,9 +38,13 @@ Status Log::open() {
   io::Disk& disk = *world_.disk;
   const std::string& path = options_.path;
   RETURN_IF_ERROR(make_directory(files_));
-  if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/"))
-    return invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
-  RETURN_IF_ERROR(disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate).status());
+  const Status not_a_file =
+      invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
+  if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/")) return not_a_file;
+  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file,
+                   disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate));
+  if (char first = 0; file->read_at(0, {&first, 1}).status().message().ends_with(std::strerror(ESPIPE)))
+    return not_a_file;
   Result<std::unique_ptr<io::File>> lock = disk.lock(lock_path(files_));
   if (lock.code() == Code::kFailedPrecondition)
     return failed_precondition("another process writes to " + path + "; each member needs its own file");
