@@ -65,9 +65,7 @@ void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& me
     options_.gateway.watch_lines = std::make_shared<gateway::WatchLines>(
         *world_.loop, [this](size_t bytes) { return bytes <= node_.memory().buffer_bytes_max() / 3; });
   metrics_.set_watch_lines(options_.gateway.watch_lines.get());
-  endpoints.set_http([this, &methods](net::HttpRequest request, net::HttpReplyPtr reply) {
-    serve_client(methods, std::move(request), std::move(reply));
-  });
+  endpoints.set_http(std::bind_front(&HttpEndpoints::serve_client, this, std::ref(methods)), gateway::is_duplex);
 }
 
 void HttpEndpoints::add_metrics_endpoints(net::Router& router) {

@@ -140,6 +140,8 @@ class GatewayCall final : public net::ServerCall {
     if (lines_) {
       lines_->on_message([this](std::string_view text) { more(text); });
       lines_->on_stop([this] { cancel({Code::kUnavailable, "etcdserver: server stopped"}, true); });
+    } else if (request_.open_body) {
+      request_.open_body->on_data = [this](std::string_view data, bool is_last) { on_body(data, is_last); };
     } else {
       input_.set_whole(std::move(request_.body));
     }
@@ -300,6 +302,17 @@ class GatewayCall final : public net::ServerCall {
     cancel({Code::kResourceExhausted, "the request is too large"}, true);
   }
 
+  void on_body(std::string_view data, bool is_last) {
+    unreleased_bytes_ += data.size();
+    input_.append(data);
+    if (is_last) {
+      input_.end();
+      request_.open_body->on_data = nullptr;
+    }
+    feed();
+  }
+  bool more_may_come() const { return lines_ || (request_.open_body && request_.open_body->on_data); }
+
   // The next request, encoded. Nothing: more has to come, or nothing is left.
   Result<std::optional<Bytes>> next_message() {
     ASSIGN_OR_RETURN(std::optional<std::string_view> value, input_.next());
@@ -353,13 +366,15 @@ class GatewayCall final : public net::ServerCall {
     feeding_ = true;
     while (!done_ && !paused_ && !input_over_) {
       Result<std::optional<Bytes>> next = next_message();
-      if (next.is_ok() && !*next && lines_) break;  // more may come
+      if (next.is_ok() && !*next && more_may_come()) break;
       if (next.is_ok() && *next)
         take(std::move(**next));
       else
         input_over_ = true;
     }
     feeding_ = false;
+    if (!done_ && unreleased_bytes_ > input_.held_bytes())
+      request_.open_body->release(std::exchange(unreleased_bytes_, input_.held_bytes()) - input_.held_bytes());
     if (input_over_ && !std::exchange(half_close_reported_, true)) half_close();
   }
 
@@ -387,6 +402,7 @@ class GatewayCall final : public net::ServerCall {
   void over(const Status& status, std::span<const Bytes> parts = {}) {
     if (std::exchange(done_, true)) return;
     lines_ = nullptr;
+    if (request_.open_body) request_.open_body->on_data = nullptr;
     if (started_) ++route_.stats.handled[static_cast<size_t>(status.code())];
     if (std::exchange(observed_, false)) observer_->on_end(*this, route_, status, parts);
     for (io::TimerId* timer : {&deadline_timer_, &drain_timer_})
@@ -408,6 +424,7 @@ class GatewayCall final : public net::ServerCall {
   net::CallRef self_;
   std::unique_ptr<net::CallHandler> handler_;
   JsonValues input_;
+  size_t unreleased_bytes_ = 0;  // of an open body
   io::Nanos deadline_ = 0;
   io::TimerId deadline_timer_ = 0;
   io::TimerId drain_timer_ = 0;
@@ -444,16 +461,24 @@ void serve_method(const io::World& world, net::Router& router, const GatewayOpti
 
 namespace {
 
-void serve(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
-           net::HttpReplyPtr reply, LineReply* lines) {
-  std::string path = request.path;
+std::string_view method_of(std::string path) {
   if (path.starts_with("/v3beta/")) path.erase(3, 4);
   auto it = methods().find(path);
-  serve_method(world, router, options, it == methods().end() ? "" : it->second, std::move(request), std::move(reply),
-               lines);
+  return it == methods().end() ? "" : it->second;
+}
+
+void serve(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
+           net::HttpReplyPtr reply, LineReply* lines) {
+  const std::string_view method = method_of(request.path);
+  serve_method(world, router, options, method, std::move(request), std::move(reply), lines);
 }
 
 }  // namespace
+
+bool is_duplex(std::string_view path) {
+  const std::string_view method = method_of(std::string(path));
+  return method == "etcdserverpb.Watch.Watch" || method == "etcdserverpb.Lease.LeaseKeepAlive";
+}
 
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    net::HttpReplyPtr reply) {

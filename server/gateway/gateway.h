@@ -30,6 +30,9 @@ struct GatewayOptions {
 
 class LineReply;
 
+// Returns whether the path's method answers each request of a stream as it arrives.
+bool is_duplex(std::string_view path);
+
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    net::HttpReplyPtr reply);
 // The same with a body that comes in the messages of a WebSocket (gateway_socket.h).

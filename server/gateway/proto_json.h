@@ -73,6 +73,7 @@ class JsonScanner {
 class JsonValues {
  public:
   void append(std::string_view text) { text_.append(text); }
+  void end() { ended_ = true; }
   void set_whole(std::string text) {
     text_ = std::move(text);
     ended_ = true;

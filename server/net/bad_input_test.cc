@@ -7,6 +7,7 @@
 #include <random>
 
 #include "server/net/client.h"
+#include "server/net/grpc_wire.h"
 #include "server/net/server.h"
 #include "server/net/test_frames.h"
 #include "server/net/test_world.h"
@@ -336,6 +337,33 @@ TEST_F(BadInput, ResetsTooFast) {
   EXPECT_LT(stream, 210u);
   EXPECT_EQ(server->stats().calls_open, 0u);
   others_are_served();
+}
+
+TEST_F(BadInput, ResetsOfCallsThatHaveWaitedAreNotLimited) {
+  start({.resets_per_second_max = 10, .resets_burst_max = 100});
+  RawPeer peer(dial());
+  peer.send(kHello);
+  for (uint32_t stream = 1; stream < 1000; stream += 2) peer.send(whole_call(stream, "/t.S/Hold"));
+  loop.settle();
+  EXPECT_EQ(server->stats().calls_open, 500u);
+  loop.advance(kRapidResetTime);
+  for (uint32_t stream = 1; stream < 1000; stream += 2) peer.send(frame(kReset, 0, stream, number(8)));
+  loop.settle();
+  EXPECT_EQ(goaway_code(peer.received), -1);
+  EXPECT_EQ(server->stats().calls_open, 0u);
+}
+
+TEST_F(BadInput, TheClientDelaysResetsThatWouldExceedTheLimit) {
+  start();
+  Client client(loop, dial(), {});
+  std::vector<uint64_t> calls;
+  for (int i = 0; i < 15'000; ++i) calls.push_back(client.unary("/t.S/Hold", Bytes(), [](const Status&, Bytes) {}));
+  loop.settle();
+  EXPECT_EQ(server->stats().calls_open, calls.size());
+  for (const uint64_t call : calls) client.cancel_unary(call);
+  loop.advance(3 * kRapidResetTime);
+  EXPECT_EQ(server->stats().goaways_calm, 0u);
+  EXPECT_EQ(server->stats().calls_open, 0u);
 }
 
 TEST_F(BadInput, ResetsOfAnsweredStreamsAreNotLimited) {

@@ -88,6 +88,7 @@ class WireCall final : public ClientCall, public DeadlineEntry {
   int grpc_status = -1;
   int http_status = 0;
   int32_t stream_id = 0;
+  io::Nanos started = 0;
   size_t unread_bytes = 0;  // of the stream's window, kept while paused
   bool paused = false;
   bool unary = false, have_reply = false, half_closed = false, end_sent = false, deferred = false, ended = false;
@@ -110,6 +111,7 @@ struct Client::Impl final : public io::StreamHandler {
   void unlink(WireCall& call);
   void recycle(WireCall& call);
   void reset(WireCall& call, uint32_t error);
+  void send_reset(int32_t stream_id, uint32_t error);
   void lost(const Status& reason);
   void go_away_seen();
   void tell_broken(const Status& reason);
@@ -142,6 +144,7 @@ struct Client::Impl final : public io::StreamHandler {
   std::shared_ptr<Impl*> self;
   Status broken_status;
   uint64_t hook = 0;
+  io::RateLimit rapid_resets;
   io::Nanos last_flush = -1, last_read = 0, ping_sent = 0;
   io::TimerId keepalive_timer = 0;
   bool dirty = false, blocked = false, broken = false, gone = false, fill_stopped = false, wake_posted = false;
@@ -333,6 +336,7 @@ WireCall& Client::Impl::start(std::string_view path, const CallOptions& call_opt
     free_calls.pop_back();
   }
   call->client = this;
+  call->started = loop.now();
   call->next = calls;
   call->previous = nullptr;
   if (calls) calls->previous = call;
@@ -389,10 +393,23 @@ void Client::Impl::submit(WireCall& call, std::string_view path, const CallOptio
   call.stream_id = nghttp2_submit_request(h2, nullptr, fields.data(), fields.size(), &provider, &call);
 }
 
+// A proxy passes on the cancellations of all its clients. Too many rapid resets would close the connection that they
+// share, so the excess waits until the server no longer counts it.
 void Client::Impl::reset(WireCall& call, uint32_t error) {
+  constexpr uint32_t kRapidResetsPerSecond = 250, kRapidResetsBurst = 2500;  // a quarter of what a member allows
   if (gone) return;
   nghttp2_session_set_stream_user_data(h2, call.stream_id, nullptr);
-  (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, call.stream_id, error);
+  const io::Nanos due = call.started + 2 * kRapidResetTime;
+  const bool awaits_response = call.http_status == 0 && (call.end_sent || call.deferred);
+  if (!awaits_response || loop.now() >= due || rapid_resets.allow(loop.now(), kRapidResetsPerSecond, kRapidResetsBurst))
+    return send_reset(call.stream_id, error);
+  loop.add_timer(due, [alive = self, stream_id = call.stream_id, error] {
+    if (*alive && !(*alive)->gone) (*alive)->send_reset(stream_id, error);
+  });
+}
+
+void Client::Impl::send_reset(int32_t stream_id, uint32_t error) {
+  (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, stream_id, error);
   mark_dirty();
 }
 

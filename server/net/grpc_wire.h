@@ -17,6 +17,9 @@
 
 namespace fairlead::net {
 
+// A server limits the resets of unanswered calls that are younger than this (CVE-2023-44487).
+constexpr io::Nanos kRapidResetTime = io::kSecond;
+
 constexpr size_t kMessageHeaderBytes = 5;
 
 inline void store_message_header(char* out, size_t size, bool compressed = false) {

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "server/net/h2_session.h"
+#include "server/net/reactor.h"
 #include "server/net/websocket.h"
 
 namespace fairlead::net {
@@ -84,6 +85,7 @@ void H2HttpRequest::detach() {
   source_.reset();
   out.clear();
   take_body();
+  release(unreleased_bytes_);
   session_ = nullptr;
   std::shared_ptr<H2HttpRequest> last = std::move(self_);
 }
@@ -93,15 +95,59 @@ std::string H2HttpRequest::take_body() {
   return std::exchange(body_, {});
 }
 
-void H2HttpRequest::on_data(std::string_view bytes, bool /*last_frame*/) {
+void H2HttpRequest::on_data(std::string_view bytes, bool last_frame) {
   if (done()) return discard(bytes.size());
-  body_.append(bytes);
-  consume(bytes.size(), body_.size());
+  const bool opens_body = !last_frame && body_.empty() && !open_body_ && is_duplex();
+  if (opens_body || open_body_)
+    unreleased_bytes_ += bytes.size();
+  else
+    body_.append(bytes);
+  const size_t held_bytes = body_.size() + unreleased_bytes_;
+  consume(bytes.size(), held_bytes);
   session_->held(static_cast<ptrdiff_t>(bytes.size()));
-  bool too_large = body_.size() > session_->core().options.http_body_bytes_max;
-  if (!too_large && !session_->over_held()) return;
-  send_head(HttpResponse::text(too_large ? 413 : 503, ""), 0);
-  finish();
+  const bool too_large = held_bytes > session_->core().options.http_body_bytes_max;
+  if (too_large || session_->over_held()) {
+    if (open_body_) return abort_response();
+    send_head(HttpResponse::text(too_large ? 413 : 503, ""), 0);
+    return finish();
+  }
+  const std::shared_ptr<H2HttpRequest> keep = self_;  // The handler may close the connection.
+  if (opens_body) open_body();
+  if (open_body_ && !done()) pass_to_handler(bytes, false);
+}
+
+bool H2HttpRequest::is_duplex() const {
+  const Router::IsDuplex accepts = session_->connection().router().is_duplex();
+  const std::string_view target = headers_.find(":path");
+  return accepts && accepts(target.substr(0, target.find('?')));
+}
+
+void H2HttpRequest::open_body() {
+  Link* link = session_->connection().link();
+  open_body_ = std::make_shared<OpenBody>();
+  open_body_->release = [weak = std::weak_ptr(self_), link = link ? link->shared_from_this() : nullptr](size_t bytes) {
+    const auto release = [weak, bytes](auto...) {
+      if (const auto request = weak.lock(); request && request->session_) request->release(bytes);
+    };
+    link ? link->reactor->to_thread(release) : release();
+  };
+  dispatch();
+}
+
+void H2HttpRequest::pass_to_handler(std::string_view bytes, bool is_last) {
+  const auto pass = [body = open_body_, data = Bytes::copy(bytes), is_last](auto...) {
+    if (const auto on_data = body->on_data) on_data(data.view(), is_last);  // The handler may clear the original.
+  };
+  Link* link = session_->connection().link();
+  link ? link->reactor->to_event_loop(pass) : pass();
+}
+
+void H2HttpRequest::release(size_t bytes) {
+  unreleased_bytes_ -= bytes;
+  session_->held(-static_cast<ptrdiff_t>(bytes));
+}
+
+void H2HttpRequest::stop_input() {
   io::Loop& loop = session_->core().loop;
   loop.add_timer(loop.now() + kDiscardTime, [this, keep = self_] { stop_discarding(); });
 }
@@ -123,6 +169,7 @@ void H2HttpRequest::stop_discarding() {
 void H2HttpRequest::on_end_of_input() {
   half_closed_ = true;
   if (done()) return;
+  if (open_body_) return pass_to_handler({}, true);
   if (session_->over_queue(*this)) return session_->wait_for_room(self_);
   dispatch();
 }
@@ -146,6 +193,7 @@ void H2HttpRequest::dispatch() {
   });
   head_only_ = request.method == "HEAD";
   request.body = take_body();
+  request.open_body = open_body_;
   request.peer_address = session_->connection().peer_address();
   request.secure = true;
   request.peer_common_name = session_->connection().peer_common_name();

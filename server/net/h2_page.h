@@ -25,7 +25,7 @@ class H2HttpRequest final : public H2Stream {
   void detach();  // called when the stream is closed
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
-  void dispatch();                 // runs the handler once the request is complete
+  void dispatch();                 // runs the handler once the request is complete, or its body is open
   void requeue(std::string body);  // undoes dispatch(), because the connection's send queue was full
   bool done() const { return finished_ || !session_; }
   bool may_be_long() const { return true; }  // whether the response may be large
@@ -35,6 +35,11 @@ class H2HttpRequest final : public H2Stream {
 
   void refill() override;
   void on_sent(size_t bytes) override;
+  void stop_input() override;
+  bool is_duplex() const;
+  void open_body();
+  void pass_to_handler(std::string_view bytes, bool is_last);
+  void release(size_t bytes);
   std::string take_body();
   void discard(size_t bytes);  // drops request data that arrives after an early response
   void stop_discarding();      // resets the stream if the client is still sending
@@ -50,6 +55,8 @@ class H2HttpRequest final : public H2Stream {
   Reply* reply_ = nullptr;               // set while the handler is responding
   std::string body_;                     // the request body
   std::shared_ptr<PageRelay> relay_;     // on an I/O thread
+  std::shared_ptr<OpenBody> open_body_;  // Its members belong to the event loop.
+  size_t unreleased_bytes_ = 0;          // of open_body_
   size_t discarded_bytes_ = 0;
   std::shared_ptr<BodySource> source_;  // produces the part of the response that is not queued yet
   bool head_only_ = false;              // a HEAD request

@@ -298,9 +298,9 @@ bool H2Session::allow_control_frame(const h2::Frame& frame) {
     case h2::Type::kData:
       if (!frame.payload.empty() || (frame.flags & h2::kEndStream)) return true;
       break;
-    case h2::Type::kReset: {  // This is how clients end a watch or a keep-alive that has been answered.
+    case h2::Type::kReset: {  // Clients end their watches this way, and give up on calls that take too long.
       const H2Stream* stream = streams_.find(frame.stream);
-      return stream == nullptr || stream->answered() ||
+      return stream == nullptr || stream->answered() || core_.loop.now() - stream->input.opened >= kRapidResetTime ||
              resets_.allow(core_.loop.now(), o.resets_per_second_max, o.resets_burst_max);
     }
     case h2::Type::kPing:  // gRPC clients ping after each response to estimate the bandwidth.
@@ -365,6 +365,7 @@ H2Stream& H2Session::start_request(GrpcCall& call) {
     add_stream(*stream);
   }
   stream->input.header_bytes = stream->headers().bytes();
+  stream->input.opened = core_.loop.now();
   header_bytes_ += stream->input.header_bytes;
   if (!stream->is_http_request()) call.start();
   return *stream;

@@ -25,6 +25,7 @@ class H2Stream : public h2::Sender {
   const h2::HeaderList& headers() const { return headers_; }
 
   struct InputCounts {
+    io::Nanos opened = 0;
     size_t header_bytes = 0;
     size_t received_bytes = 0;  // the part of the stream's window that the client has used
     size_t consumed_bytes = 0;  // the part of those that the next WINDOW_UPDATE returns
@@ -78,11 +79,9 @@ class H2Stream : public h2::Sender {
   bool ranked_large_ = false;
 
  private:
-  // If the client is still sending, a reset tells it to stop (RFC 9113, 8.1). H2HttpRequest sends its reset later.
-  void on_end_sent(bool was_reset) final {
-    if (was_reset || half_closed_) return session_->close_stream(*this);
-    if (!is_http_request()) submit_reset(h2::Error::kNone);
-  }
+  // The response is complete, but the client is still sending. A reset tells it to stop (RFC 9113, 8.1).
+  virtual void stop_input() { submit_reset(h2::Error::kNone); }
+  void on_end_sent(bool was_reset) final { was_reset || half_closed_ ? session_->close_stream(*this) : stop_input(); }
 };
 
 }  // namespace fairlead::net

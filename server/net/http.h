@@ -21,6 +21,14 @@ using HttpHeaders = std::vector<std::pair<std::string, std::string>>;
 
 class WebSocket;
 
+// The body of a request whose handler runs while the client is still sending. See Router::set_http().
+struct OpenBody {
+  // The handler sets this at once, and clears it when it has finished.
+  std::function<void(std::string_view data, bool is_last)> on_data;
+  // Data counts toward the limits on incomplete requests until the handler passes its size to this function.
+  std::function<void(size_t bytes)> release;
+};
+
 struct HttpRequest {
   std::string method;   // "GET", "HEAD", "POST", "PUT", "DELETE", ...
   std::string path;     // percent-decoded, without the query
@@ -28,6 +36,7 @@ struct HttpRequest {
   std::string target;   // as sent
   HttpHeaders headers;  // names in lower case
   std::string body;
+  std::shared_ptr<OpenBody> open_body;  // if set, it replaces `body`
   std::string peer_address;
   bool secure = false;           // came over TLS
   std::string peer_common_name;  // as ServerCall::peer_common_name

@@ -62,7 +62,7 @@ void PageRelay::serve(HttpRequest request) {
   Reactor& reactor = *link_->reactor;
   if (reactor.stopped()) return;
   // The I/O thread has checked the queue limit, but without the responses to the requests just before this one.
-  if (link_->queued_bytes() >= reactor.server().options.connection_queue_bytes_max) {
+  if (!request.open_body && link_->queued_bytes() >= reactor.server().options.connection_queue_bytes_max) {
     return reactor.to_thread([self = shared_from_this(), body = std::move(request.body)](auto) mutable {
       if (self->reply_->alive()) self->page_.requeue(std::move(body));
     });

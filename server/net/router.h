@@ -76,13 +76,19 @@ class Router {
   // Watches every call from here on; must outlive the calls. None: nothing is measured.
   void set_observer(CallObserver* observer) { observer_ = observer; }
   CallObserver* observer() const { return observer_; }
-  void set_http(HttpHandler handler) { http_ = std::move(handler); }
+  // Over HTTP/2, a request whose path `duplex` accepts may reach the handler early, with HttpRequest::open_body.
+  using IsDuplex = bool (*)(std::string_view path);
+  void set_http(HttpHandler handler, IsDuplex duplex = nullptr) {
+    http_ = std::move(handler);
+    is_duplex_ = duplex;
+  }
   // prefix: at most kRawPrefixMax bytes, not the start of an HTTP method or of another prefix.
   void add_raw(std::string prefix, RawProtocol protocol);
 
   Route* find(std::string_view path);
   std::string unknown_text(std::string_view path) const;  // grpc-go's words
   const HttpHandler& http() const { return http_; }
+  IsDuplex is_duplex() const { return is_duplex_; }
   const std::vector<std::pair<std::string, RawProtocol>>& raw() const { return raw_; }
   const std::vector<std::unique_ptr<Route>>& routes() const { return routes_; }
 
@@ -94,6 +100,7 @@ class Router {
   Guard guard_;
   CallObserver* observer_ = nullptr;
   HttpHandler http_;
+  IsDuplex is_duplex_ = nullptr;
   std::vector<std::pair<std::string, RawProtocol>> raw_;
 };
 

@@ -64,9 +64,12 @@ class Call:
 
 
 class Connection:
-    def __init__(self, port):
+    def __init__(self, port, tls_context=None):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=WAIT_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls_context:
+            tls_context.set_alpn_protocols(["h2"])
+            self.socket = tls_context.wrap_socket(self.socket, server_hostname="localhost")
         self.encoder, self.decoder = hpack.Encoder(), hpack.Decoder()
         self.decoder.max_header_list_size = 1 << 20
         self.buffer, self.block = b"", b""
@@ -166,13 +169,13 @@ class Connection:
 
     # --- calls
 
-    def open(self, path, metadata=(), end=False):
+    def open(self, path, metadata=(), end=False, content_type="application/grpc"):
         call = Call(self.next_stream)
         call.window = self.initial_window
         self.next_stream += 2
         self.calls[call.stream] = call
         fields = [(":method", "POST"), (":scheme", "http"), (":path", path), (":authority", "localhost"),
-                  ("content-type", "application/grpc"), ("te", "trailers"), *metadata]
+                  ("content-type", content_type), ("te", "trailers"), *metadata]
         block = self.encoder.encode(fields, huffman=False)
         pieces = [block[i:i + FRAME_BYTES] for i in range(0, len(block), FRAME_BYTES)] or [b""]
         for i, piece in enumerate(pieces):
