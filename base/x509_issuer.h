@@ -22,6 +22,13 @@ inline int has_likely_issued(X509_STORE_CTX* store, X509* certificate, X509* iss
   return X509_check_issued(issuer, certificate) == X509_V_OK || has_issued(store, certificate, issuer);
 }
 
+// Go requires the extension basicConstraints in every issuer, except in a root of version 1. OpenSSL is less strict.
+inline bool is_marked_as_ca(X509* certificate) {
+  constexpr int kHasBasicConstraints = 1, kIsVersion1Root = 3;
+  const int kind = X509_check_ca(certificate);
+  return kind == kHasBasicConstraints || kind == kIsVersion1Root;
+}
+
 // OpenSSL takes a certificate for self-signed if it has the subject of its CA and no authority key identifier. Go's
 // tools issue such certificates. Returns whether that is the current error, and a trusted CA may have issued the
 // certificate for `usage`, such as XKU_SSL_SERVER. OpenSSL goes on to check the certificate itself.
@@ -33,7 +40,7 @@ inline bool is_issued_by_ca_of_same_name(X509_STORE_CTX* store, uint32_t usage) 
       X509_get_signature_info(certificate, nullptr, nullptr, &bits, nullptr) != 1 || bits < kSecurityBitsMin)
     return false;
   const auto may_have_issued = [&](X509* ca) {
-    return X509_check_ca(ca) > 0 && (X509_get_extended_key_usage(ca) & (usage | XKU_ANYEKU)) != 0 &&
+    return is_marked_as_ca(ca) && (X509_get_extended_key_usage(ca) & (usage | XKU_ANYEKU)) != 0 &&
            (X509_get_extension_flags(ca) & (EXFLAG_CRITICAL | EXFLAG_INVALID)) == 0 &&
            X509_get_ext_by_NID(ca, NID_name_constraints, -1) < 0 &&
            X509_cmp_timeframe(nullptr, X509_get0_notBefore(ca), X509_get0_notAfter(ca)) == 0;

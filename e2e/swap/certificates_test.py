@@ -109,3 +109,17 @@ def test_the_name_of_a_trusted_ca_is_not_enough(work, pki, server, authority_key
     member.client_tls = dataclasses.replace(client, ca=own.ca)
     with pytest.raises(OSError):
         member.put("key", "value")
+
+
+@both_servers
+def test_a_trusted_certificate_that_is_no_ca_cannot_issue_others(work, pki, server):
+    own = pki.issue("server", ca="servers")
+    client = pki.issue("root")
+    options = "-config", "/dev/null", "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign"
+    run("openssl", "req", "-x509", "-key", pki.directory / "ca.key", *options, "-out", client.ca)
+    trusted = work / "trusted.crt"
+    trusted.write_text(own.ca.read_text() + client.ca.read_text())
+    member = Member(work, program=program_of(server), tls=own, flags=[f"--trusted-ca-file={trusted}"]).start()
+    member.client_tls = dataclasses.replace(client, ca=own.ca)
+    with pytest.raises(OSError):
+        member.put("key", "value")

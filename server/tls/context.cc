@@ -102,6 +102,10 @@ int verify_certificate(int good, X509_STORE_CTX* store) {
     X509_STORE_CTX_set_error(store, X509_V_OK);
     return 1;
   }
+  if (depth > 0 && !is_marked_as_ca(X509_STORE_CTX_get_current_cert(store))) {
+    X509_STORE_CTX_set_error(store, X509_V_ERR_INVALID_CA);
+    return 0;
+  }
   Engine* engine = Engine::of(ssl);
   std::string why = engine->material().refusal(X509_STORE_CTX_get_current_cert(store), depth == 0);
   if (why.empty()) return 1;
