@@ -100,6 +100,11 @@ class SettingsCheck {
     if (options.proxy != "off")
       add(Level::kFail, "proxy is set, which etcd 3.6 and later ignore, but Fairlead would not run as a member",
           "remove --proxy or ETCD_PROXY");
+    if (const auto v2v3 = variables.find("ETCD_EXPERIMENTAL_ENABLE_V2V3");
+        v2v3 != variables.end() && !v2v3->second.empty())
+      add(Level::kFail,
+          v2v3->first + " is set, but Fairlead's v2 API would not find the keys that etcd stored as v3 keys",
+          "move these clients to the v3 API, and remove the variable");
     if (variables.contains("ETCD_ROOT_PASSWORD") || variables.contains("ETCD_ROOT_PASSWORD_FILE"))
       add(Level::kWarn, "only the image fairlead-bitnami applies ETCD_ROOT_PASSWORD", "use that image");
     if (!options.given.contains("data-dir"))

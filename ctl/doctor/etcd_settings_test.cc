@@ -18,6 +18,11 @@ TEST(EtcdSettings, EveryRefusedSettingIsReported) {
   EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 3U);
 }
 
+TEST(EtcdSettings, TheEmulatedV2ApiIsReported) {
+  EXPECT_EQ(count_findings(check_etcd_settings({{}, {{"ETCD_EXPERIMENTAL_ENABLE_V2V3", "/v2"}}}, "m"), Level::kFail),
+            1U);
+}
+
 TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
   const diagnosis::Findings findings = check_etcd_settings({{"--config-file=/no/such/file"}, {}}, "m");
   ASSERT_EQ(findings.size(), 1U);

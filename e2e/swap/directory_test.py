@@ -212,9 +212,16 @@ def test_the_way_back_keeps_all_writes(work, version):
             *("snapshot", "restore", work / f"{newest.name}.db", "--data-dir", member.data, "--name", member.name),
             *("--initial-cluster", restored.initial_cluster, "--initial-advertise-peer-urls", member.peer_url),
         )
+        if version == "3.5":
+            run(programs.etcd("etcdutl"), "migrate", "--data-dir", member.data, "--target-version", "3.5")
     writes.check(restored.start()[0])
     writes.add(restored[0])
     wait_for_equal_hashes(restored)
+    if version == "3.5":  # The next upgrade of etcd must work too.
+        restored.stop()
+        for member in restored:
+            member.program = programs.etcd(version="3.6")
+        writes.check(restored.start()[0])
 
 
 def test_a_removed_member_leaves_nothing_in_an_emptied_directory(cluster):
