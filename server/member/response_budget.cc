@@ -121,6 +121,7 @@ void ResponseBudget::poll() {
 
 void ResponseBudget::sweep() {
   last_sweep_ = loop_.now();
+  if (!waiting_paged_.empty()) reads_.end_paused_streams();
   std::vector<Waiter> ended;
   const auto has_ended = [this](const Waiter& waiter) {
     return !waiter.wanted() || loop_.now() - *waiter.reservation->waiting_since >= limits_.wait_max;

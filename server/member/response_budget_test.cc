@@ -296,6 +296,18 @@ TEST_P(LargeBudgetTest, ARangeWaitsForACursor) {
   EXPECT_EQ(waiting.status, Status());
 }
 
+TEST_P(LargeBudgetTest, StreamsThatAreNotReadGiveUpTheirCursors) {
+  for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
+  run([&] {
+    for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
+  });
+  Call& waiting = ask("Range", all_keys());
+  EXPECT_EQ(stats().waiting, 1U);
+  sim_.run_for(2 * node::kStreamPauseMax);
+  EXPECT_EQ(stats().waiting, 0U);
+  EXPECT_EQ(waiting.status, Status());
+}
+
 TEST_P(LargeBudgetTest, AStreamWaitsForACursor) {
   for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
   run([&] {

@@ -44,7 +44,7 @@ struct Reads::RangeJob : RangeCall, Job {
   RangeSink* sink = nullptr;
   size_t chunk_keys = 0;  // of the next chunk
   mvcc::KeyValues held;   // the chunk that is ready; it waits to know whether it is the last
-  bool waits_for_sink = false;
+  std::optional<io::Nanos> paused_since;  // while it waits for its sink
 
   mvcc::RangeBudget budget() const {
     if (!sink || cursor->counting()) return {};

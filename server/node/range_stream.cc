@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "base/failpoint.h"
 #include "server/node/range_job.h"
@@ -51,7 +52,7 @@ uint64_t Reads::open_range(const state::Caller& caller, Bytes owner, const mvcc:
 
 void Reads::resume_range(uint64_t id) {
   auto it = range_jobs_.find(id);
-  if (it == range_jobs_.end() || !std::exchange(it->second->waits_for_sink, false)) return;
+  if (it == range_jobs_.end() || !std::exchange(it->second->paused_since, std::nullopt)) return;
   page_range(it->second);
 }
 
@@ -89,9 +90,17 @@ void Reads::stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page) {
     job->result.more = job->cursor->more();
     return finish_range_job(std::move(job), Status());
   }
-  job->waits_for_sink = !goes_on;
-  if (!goes_on) return;
-  continue_with_next_page(std::move(job));
+  if (goes_on) return continue_with_next_page(std::move(job));
+  job->paused_since = replica_.now();
+}
+
+void Reads::end_paused_streams() {
+  if (has_free_cursor()) return;
+  std::vector<std::shared_ptr<RangeJob>> paused;
+  for (const auto& [id, job] : range_jobs_)
+    if (job->paused_since && replica_.now() - *job->paused_since >= kStreamPauseMax) paused.push_back(job);
+  for (const std::shared_ptr<RangeJob>& job : paused)
+    finish_range_job(job, {Code::kResourceExhausted, "fairlead: the stream was not read while other reads waited"});
 }
 
 }  // namespace fairlead::node

@@ -23,8 +23,9 @@
 
 namespace fairlead::node {
 
-constexpr size_t kPagedRangesMax = 64;           // paged reads in progress; each uses one cursor
-constexpr size_t kStreamChunkBytes = 512 << 10;  // approximate chunk size of a range stream
+constexpr size_t kPagedRangesMax = 64;                   // paged reads in progress; each uses one cursor
+constexpr io::Nanos kStreamPauseMax = 10 * io::kSecond;  // while another read needs a cursor
+constexpr size_t kStreamChunkBytes = 512 << 10;          // approximate chunk size of a range stream
 constexpr size_t kStreamChunkKeysMax = 2000;
 constexpr size_t kRangeDirectKeys = 1000;  // larger ranges are read in pages
 constexpr size_t kRangeCallsKept = 4096;   // finished RangeCall objects kept for reuse
@@ -113,6 +114,8 @@ class Reads {
   }
   void count_too_large() { ++replica_.stats.responses_too_large; }
   bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
+  // If no cursor is free, fails the streams that have been paused for kStreamPauseMax.
+  void end_paused_streams();
 
   void begin_iteration() {
     reads_of_iteration_ = 0;
