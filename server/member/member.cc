@@ -124,8 +124,7 @@ void Member::add_client_routes() {
     if (discovery_service_) discovery_service_->add_routes_beside(client_router_);
   }
   if (settings_.listeners.client_http.endpoints.empty()) return;
-  client_http_router_.set_http(client_router_.http(), client_router_.is_duplex());
-  client_router_.set_http(nullptr);
+  client_router_.move_http_to(client_http_router_);
 }
 
 Status Member::start_servers() {

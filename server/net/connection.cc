@@ -283,8 +283,11 @@ void Connection::sweep(io::Nanos now) {
     return;
   }
   bool stuck = blocked_ && now - last_write_ >= options.write_stall_timeout;
-  if (stuck || session_->stalled(now)) {
+  if ((stuck || session_->stalled(now)) && (closing_ || !session_->may_pause())) {
     ++core_.stats.connections_dropped;
+    if (core_.world.log)
+      core_.world.log->warn("closed the connection of a client that does not read its responses",
+                            {{"remote-addr", peer_address_}, {"unread-bytes", uint64_t{unread_bytes_}}});
     abort(unavailable("timed out waiting for the client to read"));
     return;
   }

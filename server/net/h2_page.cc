@@ -116,11 +116,7 @@ void H2HttpRequest::on_data(std::string_view bytes, bool last_frame) {
   if (open_body_ && !done()) pass_to_handler(bytes, false);
 }
 
-bool H2HttpRequest::is_duplex() const {
-  const Router::IsDuplex accepts = session_->connection().router().is_duplex();
-  const std::string_view target = headers_.find(":path");
-  return accepts && accepts(target.substr(0, target.find('?')));
-}
+bool H2HttpRequest::is_duplex() const { return session_->connection().router().is_duplex(headers_.find(":path")); }
 
 void H2HttpRequest::open_body() {
   Link* link = session_->connection().link();

@@ -28,6 +28,7 @@ class H2HttpRequest final : public H2Stream {
   void dispatch();                 // runs the handler once the request is complete, or its body is open
   void requeue(std::string body);  // undoes dispatch(), because the connection's send queue was full
   bool done() const { return finished_ || !session_; }
+  bool is_duplex() const;
   bool may_be_long() const { return true; }  // whether the response may be large
 
  private:
@@ -36,7 +37,6 @@ class H2HttpRequest final : public H2Stream {
   void refill() override;
   void on_sent(size_t bytes) override;
   void stop_input() override;
-  bool is_duplex() const;
   void open_body();
   void pass_to_handler(std::string_view bytes, bool is_last);
   void release(size_t bytes);

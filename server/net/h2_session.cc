@@ -213,6 +213,14 @@ bool H2Session::stalled(io::Nanos now) const {
   return (queued_unary_ > 0 || !waiting_.empty()) && now - last_taken_ >= core_.options.write_stall_timeout;
 }
 
+bool H2Session::may_pause() const {
+  return streams_.size() > 0 && waiting_.empty() && streams_.all_of([](H2Stream& stream) {
+    bool is_duplex = false;
+    visit(stream, [&](const auto& it) { is_duplex = it.is_duplex(); });
+    return is_duplex;
+  });
+}
+
 Status H2Session::sweep(io::Nanos now) {
   const ServerOptions& o = core_.options;
   if (draining_) submit_final_goaway();  // the client did not answer our ping within a sweep

@@ -41,6 +41,7 @@ class H2Session final : public Session {
   }
   bool finished() const override;
   bool stalled(io::Nanos now) const override;
+  bool may_pause() const override;
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
   bool busy() const override { return streams_.size() > 0; }

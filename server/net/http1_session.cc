@@ -132,10 +132,12 @@ class Http1Session final : public Session {
   void after_flush() override;
   size_t buffer_bytes() const override {
     return input_.capacity() + (parser_ ? parser_->get().body().size() : 0) + out_bytes_ +
+           (unreleased_bytes_ ? *unreleased_bytes_ : 0) +
            (source_ ? source_->held_bytes() : 0);
   }
   bool finished() const override { return close_ && !reply_ && all_sent(); }
   bool stalled(io::Nanos) const override { return false; }  // a full socket is the connection's to see
+  bool may_pause() const override { return reply_ && is_duplex_; }
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
   bool busy() const override { return reply_ != nullptr || request_since_ != 0; }
@@ -156,11 +158,15 @@ class Http1Session final : public Session {
   Status parse_some(bool& progress);
   void new_parser();
   void serve();
+  bool body_can_open() const;
+  void open_body();
+  void pass_to_handler();
   void refuse(int status, std::string_view text);
   void continue_100();
   HttpRequest take_request();
   // The client has to take answers before the next request is looked at.
   bool answers_wait() const { return source_ || out_bytes_ >= kAnswersAheadBytesMax; }
+  bool takes_input() const { return (!reply_ || open_body_) && !close_; }
   bool all_sent() const { return out_.empty() && !source_; }
   void last_chunk();
   void pull_body();
@@ -175,11 +181,14 @@ class Http1Session final : public Session {
   std::shared_ptr<BodySource> source_;  // the rest of the last response, behind out_
   size_t out_bytes_ = 0;
   Http1Reply* reply_ = nullptr;  // of the request that is being answered
+  std::shared_ptr<OpenBody> open_body_;  // of that request, while the client is still sending it
+  std::shared_ptr<size_t> unreleased_bytes_;  // of the last open body
   io::Nanos request_since_ = 0;  // first byte of an unfinished request; 0 = none
   io::Nanos idle_since_;
   bool close_ = false;                                           // after what is queued
   bool keep_alive_ = true, head_only_ = false, http10_ = false;  // of the current request
   bool head_written_ = false, told_continue_ = false, eof_ = false, reading_paused_ = false;
+  bool is_duplex_ = false;  // of the current request
 };
 
 // --- reply
@@ -252,7 +261,7 @@ void Http1Session::pace_reading() {
 // Parses and serves as long as whole requests are there and each is answered at once.
 void Http1Session::parse() {
   bool progress = true;
-  while (progress && !reply_ && !close_ && !input_.empty() && !answers_wait()) {
+  while (progress && takes_input() && !input_.empty() && !answers_wait()) {
     Status status = parse_some(progress);
     if (!status.is_ok()) break;
   }
@@ -282,7 +291,7 @@ Status Http1Session::parse_some(bool& progress) {
   } else if (error) {
     refuse(400, "malformed HTTP request: " + error.message() + "\n");
   } else if (parser_->is_done()) {
-    serve();
+    open_body_ ? pass_to_handler() : serve();
     return Status();
   } else {
     // What is left is an unfinished header, size of a chunk or trailer.
@@ -290,10 +299,40 @@ Status Http1Session::parse_some(bool& progress) {
       refuse(431, "request header fields are too large\n");
     } else if (parser_->is_header_done()) {
       continue_100();
+      if (!open_body_ && body_can_open()) open_body();
+      if (open_body_) pass_to_handler();
     }
     return Status();
   }
   return invalid_argument("refused");
+}
+
+bool Http1Session::body_can_open() const {
+  const auto target = parser_->get().target();
+  return parser_->chunked() && !parser_->get().body().empty() &&
+         connection_.router().is_duplex({target.data(), target.size()});
+}
+
+void Http1Session::open_body() {
+  unreleased_bytes_ = std::make_shared<size_t>(0);
+  open_body_ = std::make_shared<OpenBody>();
+  open_body_->release = [unreleased = unreleased_bytes_](size_t bytes) { *unreleased -= bytes; };
+  serve();
+}
+
+void Http1Session::pass_to_handler() {
+  const std::string data = std::exchange(parser_->get().body(), {});
+  const auto on_data = open_body_->on_data;
+  const bool is_last = parser_->is_done();
+  if (is_last) {
+    open_body_.reset();
+    request_since_ = 0;
+    new_parser();
+  }
+  *unreleased_bytes_ += data.size();
+  if (on_data) on_data(data, is_last);
+  const size_t limit = core_.options.http_body_bytes_max;
+  if (!is_last) parser_->body_limit(limit - std::min(limit, *unreleased_bytes_));
 }
 
 void Http1Session::continue_100() {
@@ -328,7 +367,8 @@ HttpRequest Http1Session::take_request() {
     request.headers.emplace_back(lower_case({field.name_string().data(), field.name_string().size()}),
                                  std::string(field.value()));
   }
-  request.body = std::move(message.body());
+  if (!open_body_) request.body = std::move(message.body());
+  request.open_body = open_body_;
   request.peer_address = connection_.peer_address();
   request.secure = connection_.secure();
   request.peer_common_name = connection_.peer_common_name();
@@ -343,9 +383,10 @@ void Http1Session::serve() {
   keep_alive_ = parser_->get().keep_alive() && !core_.draining && !last;
   http10_ = parser_->get().version() < 11;
   head_only_ = request.method == "HEAD";
+  is_duplex_ = connection_.router().is_duplex(request.path);
   head_written_ = false;
   request_since_ = 0;
-  new_parser();
+  if (!open_body_) new_parser();
   auto reply = std::make_unique<Http1Reply>(*this);
   reply_ = reply.get();
   if (connection_.router().http()) {
@@ -357,6 +398,8 @@ void Http1Session::serve() {
 
 void Http1Session::refuse(int status, std::string_view text) {
   ++core_.stats.connections_dropped;
+  if (open_body_) lost(Status());
+  if (open_body_ && head_written_) return;  // The broken end tells the client.
   keep_alive_ = false;
   head_only_ = http10_ = false;
   HttpResponse response = HttpResponse::text(status, text);
@@ -369,7 +412,7 @@ void Http1Session::refuse(int status, std::string_view text) {
 
 void Http1Session::begin(const HttpResponse& response, bool chunked) {
   head_written_ = true;
-  if (core_.draining) keep_alive_ = false;
+  if (core_.draining || (open_body_ && !chunked)) keep_alive_ = false;
   if (chunked && http10_) keep_alive_ = false;  // the end of the body is the end of the connection
   std::string head;
   head.reserve(kHeadBytes);
@@ -443,7 +486,7 @@ void Http1Session::complete(bool chunked) {
   reply_->session_ = nullptr;
   reply_ = nullptr;
   idle_since_ = core_.loop.now();
-  if (!keep_alive_) close_ = true;
+  if (!keep_alive_ || open_body_) close_ = true;
   count_unread();
   connection_.mark_dirty();
   pace_reading();
@@ -457,7 +500,7 @@ void Http1Session::after_flush() {
   if (eof_ && reply_ && head_written_ && reply_->gone_)
     return connection_.abort({Code::kCancelled, "connection closed by the client"});
   count_unread();
-  if (!reply_ && !close_ && !input_.empty()) parse();
+  if (takes_input() && !input_.empty()) parse();
   pace_reading();
   if (!eof_ || reply_ || close_ || answers_wait()) return;
   close_ = true;  // no whole request is left
@@ -496,7 +539,7 @@ std::unique_ptr<WebSocket> Http1Session::upgrade(const HttpRequest& request, con
   reply_ = nullptr;
   close_ = true;
   out_.push_back(Bytes::take(std::move(head)));
-  auto next = std::make_unique<WsSession>(core_, connection_, std::exchange(out_, {}));
+  auto next = std::make_unique<WsSession>(core_, connection_, std::exchange(out_, {}), is_duplex_);
   out_bytes_ = 0;
   auto socket = next->socket();
   connection_.replace_session(std::move(next));

@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "server/io/io.h"
@@ -76,7 +77,7 @@ class Router {
   // Watches every call from here on; must outlive the calls. None: nothing is measured.
   void set_observer(CallObserver* observer) { observer_ = observer; }
   CallObserver* observer() const { return observer_; }
-  // Over HTTP/2, a request whose path `duplex` accepts may reach the handler early, with HttpRequest::open_body.
+  // A request whose path `duplex` accepts may reach the handler early, with HttpRequest::open_body.
   using IsDuplex = bool (*)(std::string_view path);
   void set_http(HttpHandler handler, IsDuplex duplex = nullptr) {
     http_ = std::move(handler);
@@ -88,7 +89,8 @@ class Router {
   Route* find(std::string_view path);
   std::string unknown_text(std::string_view path) const;  // grpc-go's words
   const HttpHandler& http() const { return http_; }
-  IsDuplex is_duplex() const { return is_duplex_; }
+  bool is_duplex(std::string_view target) const { return is_duplex_ && is_duplex_(target.substr(0, target.find('?'))); }
+  void move_http_to(Router& other) { other.set_http(std::exchange(http_, nullptr), std::exchange(is_duplex_, nullptr)); }
   const std::vector<std::pair<std::string, RawProtocol>>& raw() const { return raw_; }
   const std::vector<std::unique_ptr<Route>>& routes() const { return routes_; }
 

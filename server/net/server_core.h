@@ -85,6 +85,9 @@ class Session {
   virtual size_t buffer_bytes() const = 0;
   virtual bool finished() const = 0;              // all is said: close when `out` is written
   virtual bool stalled(io::Nanos now) const = 0;  // the client takes nothing of what waits for it
+  // Returns whether only watches and keep-alives are open. Their handlers bound their queues and block no other call,
+  // so the client may stop reading for any time.
+  virtual bool may_pause() const { return false; }
   virtual Status sweep(io::Nanos now) = 0;        // about once a second; an error closes
   // No sweep before that would do or find anything, as long as the connection is not flushed. 0: look each time.
   virtual io::Nanos quiet_until() const = 0;

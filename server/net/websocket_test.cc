@@ -180,7 +180,7 @@ class WsConnection : public ::testing::Test {
       "GET /w HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
       "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 
-  void start(ServerOptions options = {}) {
+  void start(ServerOptions options = {}, Router::IsDuplex is_duplex = nullptr) {
     world_.loop = &loop_;
     router_.set_http([this](HttpRequest request, HttpReplyPtr reply) {
       if (!wants_websocket(request)) return reply->send(HttpResponse::text(200, "page"));
@@ -194,7 +194,7 @@ class WsConnection : public ::testing::Test {
             socket_->send(Bytes::copy(message));
           },
           [this] { ++gone_; }, [this] { ++stops_; });
-    });
+    }, is_duplex);
     server_.emplace(world_, options);
   }
   RawPeer& connect(bool shake = true, size_t capacity = 256 * 1024) {
@@ -392,6 +392,14 @@ TEST_F(WsConnection, AClientThatDoesNotReadIsDroppedInTheEnd) {
   EXPECT_EQ(gone_, 0);
   loop_.advance(10 * io::kSecond);
   EXPECT_EQ(gone_, 1);
+}
+
+TEST_F(WsConnection, AWatcherMayPause) {
+  start({}, [](std::string_view) { return true; });
+  connect(true, 4096).stop_reading();
+  socket_->send(Bytes::copy(std::string(100'000, 'x')));
+  loop_.advance(300 * io::kSecond);
+  EXPECT_EQ(gone_, 0);
 }
 
 TEST_F(WsConnection, AServerThatStopsSaysSo) {

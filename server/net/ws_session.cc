@@ -88,8 +88,8 @@ class WsSocket final : public WebSocket {
   std::function<void()> gone_, stop_;
 };
 
-WsSession::WsSession(Core& core, Connection& connection, std::vector<Bytes> first)
-    : core_(core), connection_(connection), reader_(core.options.http_body_bytes_max) {
+WsSession::WsSession(Core& core, Connection& connection, std::vector<Bytes> first, bool is_duplex)
+    : core_(core), connection_(connection), reader_(core.options.http_body_bytes_max), is_duplex_(is_duplex) {
   for (Bytes& bytes : first) queue_raw({}, std::move(bytes));
   ++core_.stats.websockets_open;
   ++core_.stats.websockets_total;

@@ -16,7 +16,7 @@ class WsSocket;
 class WsSession final : public Session {
  public:
   // `first` goes out before any frame: the rest of HTTP/1.1 and the answer to the handshake.
-  WsSession(Core& core, Connection& connection, std::vector<Bytes> first);
+  WsSession(Core& core, Connection& connection, std::vector<Bytes> first, bool is_duplex);
   ~WsSession() override;
   std::unique_ptr<WebSocket> socket();  // once
 
@@ -27,6 +27,7 @@ class WsSession final : public Session {
   size_t buffer_bytes() const override { return held_.size() + reader_.held_bytes() + out_bytes_; }
   bool finished() const override { return closing_ && out_.empty(); }
   bool stalled(io::Nanos) const override { return false; }  // a full socket is the connection's to see
+  bool may_pause() const override { return is_duplex_ && !closing_; }
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
   void drain() override;
@@ -52,6 +53,7 @@ class WsSession final : public Session {
   Core& core_;
   Connection& connection_;
   WsReader reader_;
+  const bool is_duplex_;  // See Router::is_duplex().
   WsSocket* socket_ = nullptr;  // null when its owner closed it, or when the client is gone
   std::string held_;            // bytes that wait for the handler
   size_t held_taken_ = 0;

@@ -1,5 +1,6 @@
-"""Streams of the JSON gateway over HTTP/2, whose clients keep the request open."""
+"""Streams of the JSON gateway, whose clients keep the request open."""
 
+import http.client
 import json
 
 import pytest
@@ -79,3 +80,45 @@ def test_a_stop_ends_an_open_stream(server, connection):
     assert result(connection, call, 1)["created"]
     assert server.stop() == 0
     assert connection.wait(lambda: call.over) and b'"error"' in call.data
+
+
+@pytest.fixture
+def http1(server, certs):
+    opened = http.client.HTTPSConnection("localhost", server.port, context=certs.server.context(), timeout=10)
+    yield opened
+    opened.close()
+
+
+def chunk(text):
+    return f"{len(text):x}\r\n{text}\r\n".encode()
+
+
+def open_chunked(http1, path, first):
+    http1.putrequest("POST", path)
+    http1.putheader("Transfer-Encoding", "chunked")
+    http1.endheaders(chunk(first))
+    return http1.getresponse()
+
+
+@ours
+def test_each_keep_alive_is_answered_over_http1(server, http1):
+    server.call("lease/grant", {"ID": 7, "TTL": 100})
+    response = open_chunked(http1, "/v3/lease/keepalive", '{"ID":7}')
+    for _ in range(8):
+        assert json.loads(response.readline())["result"]["TTL"] == "100"
+        http1.send(chunk('{"ID":' + " " * 1_000_000 + "7}\n"))
+    http1.send(chunk(""))
+    assert len(response.read().splitlines()) == 1
+    http1.request("GET", "/version")
+    assert http1.getresponse().status == 200
+
+
+@ours
+@pytest.mark.parametrize("rest", [b"not a chunk\r\n", chunk("[" + " " * 1_000_000) + chunk(" " * 1_000_000) * 9], ids=["bad", "endless"])
+def test_a_bad_rest_of_a_chunked_body_ends_the_watch(server, http1, rest):
+    response = open_chunked(http1, "/v3/watch", json.dumps({"create_request": {"key": b64("a")}}))
+    assert json.loads(response.readline())["result"]["created"]
+    with pytest.raises((OSError, http.client.IncompleteRead)):
+        http1.send(rest)
+        response.read()
+    assert server.metrics()["etcd_debugging_mvcc_watcher_total"] == 0
