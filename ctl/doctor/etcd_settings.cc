@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "server/config/flags.h"
+#include "server/config/gates.h"
 #include "server/config/options.h"
 
 namespace fairlead::ctl {
@@ -105,6 +106,15 @@ class SettingsCheck {
       add(Level::kFail,
           v2v3->first + " is set, but Fairlead's v2 API would not find the keys that etcd stored as v3 keys",
           "move these clients to the v3 API, and remove the variable");
+    if (server::gate_enabled(options.feature_gates, "SetMemberLocalAddr")) {
+      const bool peers_check = options.peer_client_cert_auth && !options.peer_skip_client_san_verification;
+      add(peers_check ? Level::kFail : Level::kWarn,
+          "SetMemberLocalAddr has no effect, so peers may see another source address, which their certificate checks "
+          "or firewalls can reject",
+          "make the peer address the source of the route to the other members, and turn the feature gate off");
+    }
+    if (!options.wal_dir.empty())
+      add(Level::kOk, "Fairlead keeps its log in " + options.wal_dir + ", so its user must be able to write there", "");
     if (variables.contains("ETCD_ROOT_PASSWORD") || variables.contains("ETCD_ROOT_PASSWORD_FILE"))
       add(Level::kWarn, "only the image fairlead-bitnami applies ETCD_ROOT_PASSWORD", "use that image");
     if (!options.given.contains("data-dir"))

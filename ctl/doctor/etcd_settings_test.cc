@@ -23,6 +23,11 @@ TEST(EtcdSettings, TheEmulatedV2ApiIsReported) {
             1U);
 }
 
+TEST(EtcdSettings, ASourceAddressThatPeersCheckIsReported) {
+  const EtcdSettings settings{{"--experimental-set-member-localaddr", "--peer-client-cert-auth"}, {}};
+  EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 1U);
+}
+
 TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
   const diagnosis::Findings findings = check_etcd_settings({{"--config-file=/no/such/file"}, {}}, "m");
   ASSERT_EQ(findings.size(), 1U);

@@ -236,3 +236,12 @@ def test_a_broken_link_is_not_an_empty_data_directory(work, path):
     (member.data / path).symlink_to(work / "not-mounted")
     assert member.spawn().wait() == 1
     assert "is a broken link" in member.log()
+
+
+@pytest.mark.parametrize(("flags", "status"), [([], 404), (["--enable-v2=true"], 200)])
+def test_a_port_for_probes_does_not_bypass_client_certificates(work, pki, flags, status):
+    certificate, url = pki.issue("all"), f"http://127.0.0.1:{free_port()}"
+    flags = [*flags, *certificate.client_auth_flags(), "--enable-grpc-gateway=false", f"--listen-client-http-urls={url}"]
+    Member(work, tls=certificate, flags=flags).spawn()
+    wait_for("the member", lambda: request("GET", url + "/health").status == 200)
+    assert request("GET", url + "/v2/members").status == status

@@ -250,8 +250,21 @@ static void complete_retention(Options& o) {
   retention = std::to_string(nanoseconds);
 }
 
+// With the gateway off, etcd changes nothing through such a port, so users leave it open for probes.
+static void close_v2_on_open_port(Options& o) {
+  const bool requires_certificates = o.client_cert_auth || !o.trusted_ca_file.empty();
+  const bool has_open_port = lower_case(o.listen_client_http_urls).find("http://") != std::string::npos;
+  if (o.enable_grpc_gateway || !requires_certificates || !has_open_port || o.given.contains("enable-v2")) return;
+  o.enable_v2 = false;
+  o.given.emplace("enable-v2", o.given.at("listen-client-http-urls"));
+  o.warnings.emplace_back(
+      "the v2 API is off, because --listen-client-http-urls would serve it without client certificates; "
+      "set --enable-v2=true to serve it anyway");
+}
+
 Status complete_options(Options& o) {
   complete_retention(o);
+  close_v2_on_open_port(o);
   RETURN_IF_ERROR(check_discovery(o));
   if (!o.discovery.empty() && !o.given.contains("discovery-fallback")) o.discovery_fallback = "proxy";
   if (!is_one_of(o.proxy, {"off", "readonly", "on"}))
