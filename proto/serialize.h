@@ -1,6 +1,8 @@
 // Generated messages from and to Bytes.
 #pragma once
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <cstdint>
 #include <tuple>
 #include <utility>
@@ -12,7 +14,11 @@ namespace fairlead::proto {
 
 template <typename Message>
 Status parse(const Bytes& in, Message& out) {
-  if (out.ParseFromArray(in.data(), static_cast<int>(in.size()))) return {};
+  constexpr int kDepthMax = 1100;  // Transactions may be nested 500 deep, and each level has two messages.
+  google::protobuf::io::CodedInputStream stream(reinterpret_cast<const uint8_t*>(in.data()),
+                                                static_cast<int>(in.size()));
+  stream.SetRecursionLimit(kDepthMax);
+  if (out.ParseFromCodedStream(&stream) && stream.ConsumedEntireMessage()) return {};
   return {Code::kInternal, "grpc: error unmarshalling request: proto: cannot parse " + std::string(out.GetTypeName())};
 }
 

@@ -165,8 +165,8 @@ class GatewayCall final : public net::ServerCall {
   // --- ServerCall
   std::string_view path() const override { return route_.path; }
   std::string_view metadata(std::string_view name) const override {
-    if (name == "authorization" || name == "token") return request_.header("authorization");
-    return request_.header("grpc-metadata-" + std::string(name));
+    const std::string_view value = request_.header("grpc-metadata-" + std::string(name));
+    return value.empty() && (name == "authorization" || name == "token") ? request_.header("authorization") : value;
   }
   std::string_view peer_address() const override { return request_.peer_address; }
   std::string_view peer_common_name() const override {

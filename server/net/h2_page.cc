@@ -74,6 +74,11 @@ H2HttpRequest& H2HttpRequest::attach(H2Stream& from) {
   auto page = std::make_shared<H2HttpRequest>();
   page->take_request(from);
   page->self_ = page;
+  if (lower_case(page->headers_.find("expect")) == "100-continue") {
+    std::string block(1, '\x20');  // The size update for HPACK's table may be due, and is harmless otherwise.
+    h2::append_field(block, ":status", "100");
+    page->session_->output().send_control(h2::Type::kHeaders, h2::kEndHeaders, page->stream_id(), block);
+  }
   return *page;
 }
 

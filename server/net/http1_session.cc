@@ -279,6 +279,10 @@ Status Http1Session::parse_some(bool& progress) {
     progress = false;
     return Status();
   }
+  if (!parser_->got_some() && input_.starts_with("\r\n")) {  // Some clients end a body with an extra line break.
+    input_.erase(0, std::min(input_.find_first_not_of("\r\n"), input_.size()));
+    return Status();
+  }
   boost::beast::error_code error;
   size_t used = parser_->put(boost::asio::const_buffer(input_.data(), input_.size()), error);
   input_.erase(0, used);

@@ -200,7 +200,9 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     Running& r = at->second;
     bool lost = status.code() == Code::kUnavailable && r.client->broken();
     retire(std::move(r.client));
-    if (lost && r.call.repeatable && r.attempts < kUpstreamAttemptsMax) return start(id);
+    // A refused call has not been processed (RFC 9113, section 8.7), so even a write may be sent again.
+    const bool refused = status.code() == Code::kUnavailable && status.message().ends_with("REFUSED_STREAM");
+    if ((refused || (lost && r.call.repeatable)) && r.attempts < kUpstreamAttemptsMax) return start(id);
     finish(id, status, std::move(reply));
   }
 
