@@ -31,7 +31,7 @@ inline bool is_marked_as_ca(X509* certificate) {
 
 // OpenSSL takes a certificate for self-signed if it has the subject of its CA and no authority key identifier. Go's
 // tools issue such certificates. Returns whether that is the current error, and a trusted CA may have issued the
-// certificate for `usage`, such as XKU_SSL_SERVER. OpenSSL goes on to check the certificate itself.
+// certificate for `usage`, such as XKU_SSL_SERVER. OpenSSL still checks the certificate itself.
 inline bool is_issued_by_ca_of_same_name(X509_STORE_CTX* store, uint32_t usage) {
   if (X509_STORE_CTX_get_error(store) != X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT) return false;
   X509* certificate = X509_STORE_CTX_get0_cert(store);
