@@ -38,8 +38,7 @@ Status Log::open() {
   io::Disk& disk = *world_.disk;
   const std::string& path = options_.path;
   RETURN_IF_ERROR(make_directory(files_));
-  const Status not_a_file =
-      invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
+  Status not_a_file = invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
   if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/")) return not_a_file;
   ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file,
                    disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate));
