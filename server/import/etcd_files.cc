@@ -19,7 +19,7 @@ Status check_no_broken_link(io::Disk& disk, std::string path) {
     const Result<std::vector<std::string>> names = disk.list(path);
     if (!names.is_ok() || !std::ranges::binary_search(*names, name)) break;
     path += "/" + name;
-    if (!disk.exists(path))
+    if (!disk.exists(path) && !disk.list(path).is_ok())
       return failed_precondition(path +
                                  " is a broken link, or cannot be reached. Make etcd's files available there, or "
                                  "remove the link to start without data");
