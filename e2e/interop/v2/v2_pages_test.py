@@ -8,6 +8,7 @@ import http.client
 import json
 import re
 import secrets
+import time
 
 import pytest
 from harness import Cluster, Member, free_port, free_ports, programs, request, wait_for
@@ -69,6 +70,8 @@ def compare_with_etcd(work, script):
             def send(method, path, body=None, headers=None, member=member, transcript=transcript):
                 response = member.request(method, path, encode(body), headers=headers)
                 transcript.append(((method, path, body), comparable(response, member)))
+                if method in ("PUT", "DELETE") and path.startswith("/v2/members/"):
+                    time.sleep(0.1)  # etcd 3.5 can drop a membership change that immediately follows another.
                 return response
 
             script(send)
