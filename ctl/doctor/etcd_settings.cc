@@ -98,6 +98,10 @@ class SettingsCheck {
       refuse(invalid_argument("--auto-compaction-mode must be periodic or revision"));
     if (options.auto_compaction_retention.starts_with('-'))
       refuse(invalid_argument("--auto-compaction-retention must not be negative"));
+    // etcd ignores this flag once the member has data.
+    if (!options.initial_cluster.empty())
+      if (const auto members = server::parse_initial_cluster(options.initial_cluster); !members.is_ok())
+        refuse(members.status());
     if (options.proxy != "off")
       add(Level::kFail, "proxy is set, which etcd 3.6 and later ignore, but Fairlead would not run as a member",
           "remove --proxy or ETCD_PROXY");
@@ -107,7 +111,8 @@ class SettingsCheck {
           v2v3->first + " is set, but Fairlead's v2 API would not find the keys that etcd stored as v3 keys",
           "move these clients to the v3 API, and remove the variable");
     if (server::gate_enabled(options.feature_gates, "SetMemberLocalAddr")) {
-      const bool peers_check = options.peer_client_cert_auth && !options.peer_skip_client_san_verification;
+      const bool peers_check = (options.peer_client_cert_auth || !options.peer_trusted_ca_file.empty()) &&
+                               !options.peer_skip_client_san_verification;
       add(peers_check ? Level::kFail : Level::kWarn,
           "SetMemberLocalAddr has no effect, so peers may see another source address, which their certificate checks "
           "or firewalls can reject",

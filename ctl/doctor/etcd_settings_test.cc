@@ -18,14 +18,20 @@ TEST(EtcdSettings, EveryRefusedSettingIsReported) {
   EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 3U);
 }
 
+TEST(EtcdSettings, AMalformedInitialClusterIsReported) {
+  EXPECT_EQ(count_findings(check_etcd_settings({{"--initial-cluster=m=127.0.0.1:2380"}, {}}, "m"), Level::kFail), 1U);
+}
+
 TEST(EtcdSettings, TheEmulatedV2ApiIsReported) {
   EXPECT_EQ(count_findings(check_etcd_settings({{}, {{"ETCD_EXPERIMENTAL_ENABLE_V2V3", "/v2"}}}, "m"), Level::kFail),
             1U);
 }
 
 TEST(EtcdSettings, ASourceAddressThatPeersCheckIsReported) {
-  const EtcdSettings settings{{"--experimental-set-member-localaddr", "--peer-client-cert-auth"}, {}};
-  EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 1U);
+  for (const char* flag : {"--peer-client-cert-auth", "--peer-trusted-ca-file=ca.crt"}) {
+    const EtcdSettings settings{{"--experimental-set-member-localaddr", flag}, {}};
+    EXPECT_EQ(count_findings(check_etcd_settings(settings, "m"), Level::kFail), 1U) << flag;
+  }
 }
 
 TEST(EtcdSettings, AConfigurationFileOnAnotherMachineIsUnknown) {
