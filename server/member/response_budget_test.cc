@@ -280,15 +280,19 @@ class LargeBudgetTest : public ResponseBudgetTest {
  protected:
   static constexpr size_t kResponses = node::kPagedRangesMax + 6;
   LargeBudgetTest() { limits_ = {.bytes_max = 2 * kResponses * kDataBytes}; }
+
+  void occupy_all_cursors() {
+    // More than a stream queues, so that it keeps its cursor.
+    for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
+    run([&] {
+      for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
+    });
+  }
 };
 INSTANTIATE_TEST_SUITE_P(Paged, LargeBudgetTest, testing::Values(Shape{1500, 64 << 20}));
 
 TEST_P(LargeBudgetTest, ARangeWaitsForACursor) {
-  // More than a stream queues, so that it keeps its cursor.
-  for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
-  run([&] {
-    for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
-  });
+  occupy_all_cursors();
   Call& waiting = ask("Range", all_keys());
   EXPECT_EQ(stats().waiting, 1U);
   EXPECT_TRUE(ask("Range", all_keys(1000)).status.is_ok()) << "it needs no cursor";
@@ -297,10 +301,7 @@ TEST_P(LargeBudgetTest, ARangeWaitsForACursor) {
 }
 
 TEST_P(LargeBudgetTest, StreamsThatAreNotReadGiveUpTheirCursors) {
-  for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
-  run([&] {
-    for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
-  });
+  occupy_all_cursors();
   Call& waiting = ask("Range", all_keys());
   EXPECT_EQ(stats().waiting, 1U);
   sim_.run_for(2 * node::kStreamPauseMax);
@@ -309,10 +310,7 @@ TEST_P(LargeBudgetTest, StreamsThatAreNotReadGiveUpTheirCursors) {
 }
 
 TEST_P(LargeBudgetTest, AStreamWaitsForACursor) {
-  for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
-  run([&] {
-    for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
-  });
+  occupy_all_cursors();
   Call& canceled = ask("RangeStream", all_keys(50));
   Call& first = ask("RangeStream", all_keys(50));
   Call& second = ask("RangeStream", all_keys(50));
