@@ -16,6 +16,9 @@ constexpr size_t kQueueBytesMax = 1 << 20;     // above it no further piece is m
 constexpr size_t kDrainMarkBytes = 512 << 10;  // below it the next one is
 constexpr size_t kSnapshotsMax = 8;            // at a time; the others wait
 
+// A client that reads nothing for this long gives up its place to a waiting call.
+constexpr io::Nanos kSnapshotPauseMax = 60 * io::kSecond;
+
 char tag(int field, int wire) { return static_cast<char>(field << 3 | wire); }
 
 // SnapshotResponse in parts: 2 remaining_bytes, 3 blob, 4 version. The blob is shared, not copied.
@@ -57,12 +60,23 @@ class SnapshotCall final : public net::CallHandler {
     counted_ = true;
     ++stats_.open;
     began_ = service_.world().loop->now();
+    check_progress_later();
     service_.node().checkpointer().pin_applied(lifetime_.guard([this](Result<storage::PinnedState> pinned) {
       if (call_->done()) return;
       if (!pinned.is_ok()) return end(pinned.status());
       job_ = std::make_shared<Job>(*service_.world().disk, service_.node().store().dir(), std::move(*pinned));
       work();
     }));
+  }
+
+  void check_progress_later() {
+    io::Loop& loop = *service_.world().loop;
+    const auto check = [this, sent = sent_, queued = call_->queued_bytes()] {
+      const bool paused = queued > 0 && queued == call_->queued_bytes() && sent == sent_;
+      if (!paused || stats_.waiting.empty()) return check_progress_later();
+      end({Code::kResourceExhausted, "fairlead: the snapshot was not read while other snapshots waited"});
+    };
+    progress_timer_ = loop.add_timer(loop.now() + kSnapshotPauseMax, check);
   }
 
   // Shared with the worker that has it; goes with the last of both, and the pin with it.
@@ -156,6 +170,7 @@ class SnapshotCall final : public net::CallHandler {
     if (const auto place = std::exchange(place_, std::nullopt)) stats_.waiting.erase(*place);
     if (!std::exchange(counted_, false)) return;
     --stats_.open;
+    service_.world().loop->cancel_timer(progress_timer_);
     if (stats_.waiting.empty()) return;
     const std::function<void()> begin_next = std::move(stats_.waiting.front());
     stats_.waiting.pop_front();
@@ -175,6 +190,7 @@ class SnapshotCall final : public net::CallHandler {
   std::string rest_;  // of the last piece, less than a blob
   uint64_t sent_ = 0;
   io::Nanos began_ = 0;
+  io::TimerId progress_timer_ = 0;
 };
 
 }  // namespace

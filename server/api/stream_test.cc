@@ -339,6 +339,22 @@ TEST_F(SnapshotTest, CallsAboveTheLimitWait) {
   for (const SnapshotClient& client : clients) EXPECT_EQ(client.ended, Status());
 }
 
+TEST_F(SnapshotTest, OneThatIsNotReadEndsOnlyIfAnotherWaits) {
+  for (int i = 0; i < 4; ++i) ASSERT_TRUE(cluster_.put(0, "large", std::string(1'000'000, 'v')).is_ok());
+  std::vector<SnapshotClient> paused(8);
+  cluster_.world().post(client_host_, [&] {
+    for (SnapshotClient& client : paused) open(client)->pause_input(true);
+  });
+  cluster_.run_for(150 * io::kSecond);
+  ASSERT_EQ(api_->snapshots_open(), paused.size());
+
+  SnapshotClient backup;
+  cluster_.world().post(client_host_, [&] { open(backup); });
+  ASSERT_TRUE(cluster_.wait([&] { return backup.ended.has_value(); }, 90 * io::kSecond));
+  EXPECT_EQ(backup.ended, Status());
+  EXPECT_EQ(api_->snapshots_open(), paused.size() - 1);
+}
+
 template <typename Response>
 class Collector final : public net::ClientCallHandler {
  public:
