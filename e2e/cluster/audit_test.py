@@ -210,6 +210,14 @@ def test_a_second_signal_loses_no_line(work):
     assert only(lines_of(member), revision=2, changed=True)
 
 
+def test_the_signal_of_a_log_rotation_loses_no_line(work):
+    member = start(work)[0]
+    member.put("key", "before")
+    member.send_signal(signal.SIGHUP)
+    member.put("key", "after")
+    assert [line["revision"] for line in lines_of(member)] == [2, 3]
+
+
 def test_every_acknowledged_write_has_one_line(work):
     seed = random.randrange(1 << 32)
     print("seed", seed)

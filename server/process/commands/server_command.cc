@@ -96,6 +96,8 @@ class ServerProcess {
     if (!settings_.limits_file.empty())
       RETURN_IF_ERROR(limits::read_limits_file(*w_.disk, settings_.limits_file).status());
     ASSIGN_OR_RETURN(settings_.audit, audit_options(options_));
+    // Tools that rotate logs send SIGHUP. The audit log notices a moved file by itself.
+    if (!settings_.audit.path.empty()) std::signal(SIGHUP, SIG_IGN);
     settings_.blocking_workers = &world_->lookups();
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
