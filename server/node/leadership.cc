@@ -179,7 +179,8 @@ void Leadership::log_no_leader(io::Nanos now) {
   if (replica_.etcd_hard_state && connected < needed)
     replica_.logger().warn(
         "waiting until a majority of the members runs Fairlead, which cannot talk to etcd: replace etcd on the other "
-        "members too, or put etcd back on this member, which is still possible without any loss");
+        "members too, or put etcd back on this member, which is still possible without any loss. If they already run "
+        "Fairlead, see the unreachable field of the next message");
   replica_.logger().warn(
       connected < needed ? "there is no leader: too few members are reachable for a quorum; writes are unavailable"
                          : "there is no leader: enough members are connected, but none has won an election",
