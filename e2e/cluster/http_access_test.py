@@ -112,6 +112,17 @@ def test_without_a_certificate_other_sites_are_served_as_by_etcd(member):
     assert (response.status, response.headers["Access-Control-Allow-Origin"]) == (200, "*")
 
 
+def test_paths_with_extra_slashes_are_redirected_as_by_etcd(work):
+    metrics = f"http://127.0.0.1:{free_port()}"
+    member = Member(work, flags=[f"--listen-metrics-urls={metrics}"]).start()
+    member.put(SECRET, "")
+    curl = "curl", "--fail", "--location", "--path-as-is"
+    for path in "//v3/kv/range", "/v3//kv/range", "/./v3/kv/range":
+        assert json.loads(run(*curl, "--data", json.dumps(READ), member.url + path).stdout)["count"] == "1"
+    for url in member.url, metrics:
+        assert json.loads(run(*curl, url + "//health").stdout)["health"] == "true"
+
+
 def test_a_withdrawn_jwt_key_stops_working_without_a_request(work):
     key = work / "jwt.key"
     run("openssl", "genrsa", "-out", key, 2048)

@@ -5,6 +5,7 @@
 #include "server/gateway/gateway_socket.h"
 #include "server/gateway/watch_lines.h"
 #include "server/net/origin.h"
+#include "server/net/path.h"
 #include "server/net/websocket.h"
 
 namespace fairlead::api {
@@ -70,6 +71,7 @@ void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& me
 
 void HttpEndpoints::add_metrics_endpoints(net::Router& router) {
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
+    if (auto redirect = net::redirect_if_unclean(request)) return reply->send(*std::move(redirect));
     const std::optional<HttpAccess> access = http_access_of(request.path, kMetricsPort);
     if (!access) return reply->send(net::page_not_found());
     if (options_.audit && !options_.audit(request, *access, reply)) return;
@@ -112,6 +114,9 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
   if (origin == "*" || allowed(options_.cors, origin))
     reply = std::make_unique<CorsReply>(std::move(reply), std::move(origin));
   if (request.method == "OPTIONS") return reply->send({.content_type = {}, .headers = {}, .body = {}});
+  // An endpoint that is configured with a trailing slash leads to paths such as //v3/kv/range.
+  if (access != HttpAccess::kV2 && access != HttpAccess::kDiscovery)
+    if (auto redirect = net::redirect_if_unclean(request)) return reply->send(*std::move(redirect));
   if (gateway && net::wants_websocket(request))
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "server/api_v2/form.h"
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 namespace fairlead::api_v2 {
 namespace {
@@ -30,12 +30,12 @@ Api::Api(const io::World& world, node::Node& node, const Options& options, int b
 
 bool Api::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply) {
   if (options_.enabled == false) return false;
-  if (!request.path.starts_with(kPrefix) && !clean_path(request.path).starts_with(kPrefix)) return false;
+  if (!request.path.starts_with(kPrefix) && !net::clean_path(request.path).starts_with(kPrefix)) return false;
   const Reply taken = std::move(reply);
-  const std::string_view raw = raw_path(request);
+  const std::string_view raw = net::raw_path(request);
   if (raw.find('%') != std::string_view::npos && !unescape(raw, false).is_ok())
     taken->send(net::HttpResponse::text(400, "400 Bad Request"));
-  else if (std::optional<net::HttpResponse> redirect = redirect_if_unclean(request))
+  else if (std::optional<net::HttpResponse> redirect = net::redirect_if_unclean(request))
     taken->send(*std::move(redirect));
   else
     route(request, section_of(raw), taken);

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "server/api_v2/auth_listings.h"
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 namespace fairlead::api_v2 {
 namespace {
@@ -90,7 +90,7 @@ void Auth::serve(const net::HttpRequest& request, Reply reply) {
 
 // Serves the list of users or roles, or the single record in the path.
 void Auth::serve_records(const net::HttpRequest& request, Handler handler, Reply reply) {
-  const std::string path = clean_path(std::string_view(request.path).substr(kPrefix.size()));
+  const std::string path = net::clean_path(std::string_view(request.path).substr(kPrefix.size()));
   const size_t slash = path.find('/', 1);
   std::string name = slash == std::string::npos ? std::string() : path.substr(slash + 1);
   if (name.find('/') != std::string::npos) return reply->send(message_error(400, "Invalid path"));

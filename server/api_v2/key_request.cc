@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "server/api_v2/form.h"
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 namespace fairlead::api_v2 {
 namespace {
@@ -83,7 +83,7 @@ v2::Error KeyRequest::parse(const net::HttpRequest& request) {
   if (!form.is_ok()) return {ErrorCode::kInvalidForm, std::string(form.status().message())};
   method = write_method(request.method);
   // Normalize before adding the namespace prefix, so that an encoded ".." cannot escape it.
-  path = clean_path(std::string_view(request.path).substr(kKeysPrefix.size())).insert(0, v2::kKeysRoot);
+  path = net::clean_path(std::string_view(request.path).substr(kKeysPrefix.size())).insert(0, v2::kKeysRoot);
   if (v2::Error error = parse_read_parameters(*form, request.method, *this)) return error;
   return parse_write_parameters(*form, *this);
 }

@@ -3,7 +3,7 @@
 #include "server/api_v2/form.h"
 #include "server/api_v2/json.h"
 #include "server/api_v2/key_request.h"
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 namespace fairlead::api_v2 {
 namespace {
@@ -53,7 +53,7 @@ TEST(V2Path, ARedirectNamesTheSameKeyOnTheSameHost) {
   auto location = [](std::string target) -> std::string {
     net::HttpRequest request = put("");
     request.target = std::move(target);
-    const std::optional<net::HttpResponse> response = redirect_if_unclean(request);
+    const std::optional<net::HttpResponse> response = net::redirect_if_unclean(request);
     return response ? response->headers.front().second : "none";
   };
   EXPECT_EQ(location("/v2/keys/.hidden/"), "none");

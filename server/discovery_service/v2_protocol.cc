@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "server/api_v2/json.h"
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 namespace fairlead::discovery_service {
 namespace {
@@ -61,7 +61,7 @@ void V2Protocol::serve(const net::HttpRequest& request, const Reply& reply) {
   if (!api_v2::allow_method(request, *reply, {"HEAD", "GET", "PUT", "DELETE"})) return;
   const std::string token(leading_token(std::string_view(request.path).substr(1)));
   // Clean the path before prepending the token, so that ".." cannot escape it.
-  const std::string key = api_v2::clean_path(std::string_view(request.path).substr(1 + token.size()));
+  const std::string key = net::clean_path(std::string_view(request.path).substr(1 + token.size()));
   net::HttpRequest as_key = request;
   as_key.path = std::string(api_v2::kKeysPrefix).append(path_of(token, key), v2::kKeysRoot.size());
   KeyRequest parsed;

@@ -1,10 +1,10 @@
-#include "server/api_v2/path.h"
+#include "server/net/path.h"
 
 #include <algorithm>
 
 #include "base/text.h"
 
-namespace fairlead::api_v2 {
+namespace fairlead::net {
 namespace {
 
 constexpr int kTemporaryRedirect = 307;
@@ -29,7 +29,7 @@ std::string clean_path(std::string_view path) {
   return out;
 }
 
-std::string_view raw_path(const net::HttpRequest& request) {
+std::string_view raw_path(const HttpRequest& request) {
   std::string_view target = request.target;
   target = target.substr(0, std::min(target.find('?'), target.find('#')));
   const size_t scheme_end = target.starts_with('/') ? std::string_view::npos : target.find("://");
@@ -37,7 +37,7 @@ std::string_view raw_path(const net::HttpRequest& request) {
   return target.substr(std::min(target.find('/', scheme_end + 3), target.size()));
 }
 
-std::optional<net::HttpResponse> redirect_if_unclean(const net::HttpRequest& request) {
+std::optional<HttpResponse> redirect_if_unclean(const HttpRequest& request) {
   const std::string_view path = raw_path(request);
   if (path.find("//") == std::string_view::npos && path.find("/.") == std::string_view::npos) return std::nullopt;
   std::string clean = clean_path(path);
@@ -46,12 +46,12 @@ std::optional<net::HttpResponse> redirect_if_unclean(const net::HttpRequest& req
   std::string location = percent_encode(clean, kPathCharacters);
   if (!request.query.empty()) location.append("?").append(percent_encode(request.query, kQueryCharacters));
   const bool page = request.method == "GET" || request.method == "HEAD";
-  net::HttpResponse response = net::HttpResponse::text(
+  HttpResponse response = HttpResponse::text(
       kTemporaryRedirect,
-      page ? "<a href=\"" + net::html_escape(location, /*quotes=*/true) + "\">Temporary Redirect</a>.\n\n" : "");
+      page ? "<a href=\"" + html_escape(location, /*quotes=*/true) + "\">Temporary Redirect</a>.\n\n" : "");
   response.content_type = page ? "text/html; charset=utf-8" : "";
   response.headers.emplace_back("Location", std::move(location));
   return response;
 }
 
-}  // namespace fairlead::api_v2
+}  // namespace fairlead::net

@@ -7,15 +7,15 @@
 
 #include "server/net/http.h"
 
-namespace fairlead::api_v2 {
+namespace fairlead::net {
 
 // Returns an absolute path without empty, "." or ".." components and without a trailing slash. The root is "".
 std::string clean_path(std::string_view path);
 
 // Returns the undecoded path, without scheme, host and query.
-std::string_view raw_path(const net::HttpRequest& request);
+std::string_view raw_path(const HttpRequest& request);
 
 // Returns a redirect to the normalized path if the request's path differs from it.
-std::optional<net::HttpResponse> redirect_if_unclean(const net::HttpRequest& request);
+std::optional<HttpResponse> redirect_if_unclean(const HttpRequest& request);
 
-}  // namespace fairlead::api_v2
+}  // namespace fairlead::net
