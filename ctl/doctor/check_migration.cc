@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <sstream>
+#include <thread>
 
 #include "base/text.h"
 #include "base/units.h"
@@ -19,6 +20,9 @@ namespace {
 constexpr size_t kLeasesSampled = 200;
 constexpr int64_t kShortLeaseSeconds = 10;
 constexpr std::chrono::minutes kHashTimeout{5};
+constexpr std::chrono::milliseconds kHashRetryPause{200};
+
+bool is_future_revision(const grpc::Status& status) { return status.error_message().ends_with("is a future revision"); }
 
 class MigrationCheck {
  public:
@@ -106,21 +110,35 @@ class MigrationCheck {
           "it imports those of etcd 3.4 to 3.7; migrate by a snapshot instead");
   }
 
+  // A member that lags behind gets some time to reach the revision.
+  grpc::Status hash(const MemberView& member, const pb::HashKVRequest& request, pb::HashKVResponse* reply) {
+    const auto deadline = std::chrono::steady_clock::now() + timeout();
+    while (true) {
+      grpc::Status status = ask<pb::Maintenance>(member, &pb::Maintenance::Stub::HashKV, request, reply, kHashTimeout);
+      if (!is_future_revision(status) || std::chrono::steady_clock::now() >= deadline) return status;
+      std::this_thread::sleep_for(kHashRetryPause);
+    }
+  }
+
+  // The highest revision is compared, because a member that has lost the last writes is equal at its own.
   void check_hashes() {
     std::vector<const MemberView*> voters;
     for (const MemberView& member : survey_.members)
       if (member.answers && !member.status.islearner()) voters.push_back(&member);
     if (voters.size() < 2) return;
     pb::HashKVRequest request;
-    request.set_revision(INT64_MAX);
     for (const MemberView* member : voters)
-      request.set_revision(std::min(request.revision(), member->status.header().revision()));
+      request.set_revision(std::max(request.revision(), member->status.header().revision()));
+    const std::string revision = "revision " + std::to_string(request.revision());
     std::map<uint32_t, std::string> names_by_hash;
     std::set<int64_t> compact_revisions;
     for (const MemberView* member : voters) {
       pb::HashKVResponse reply;
-      const grpc::Status status =
-          ask<pb::Maintenance>(*member, &pb::Maintenance::Stub::HashKV, request, &reply, kHashTimeout);
+      const grpc::Status status = hash(*member, request, &reply);
+      if (is_future_revision(status))
+        return add("hashes", Level::kFail, member->name(), "does not have " + revision + ", which another member has",
+                   "if the member is catching up, run this command again; otherwise the members have different keys, "
+                   "and you must replace the one that differs first");
       if (!status.ok())
         return add("hashes", Level::kFail, member->name(), "cannot hash its keys: " + short_error(status),
                    "run this command again, as a user with the role root");
@@ -128,7 +146,6 @@ class MigrationCheck {
       std::string& names = names_by_hash[reply.hash()];
       names += (names.empty() ? "" : ", ") + member->name();
     }
-    const std::string revision = "revision " + std::to_string(request.revision());
     if (compact_revisions.size() > 1)
       return add("hashes", Level::kFail, "", "a compaction ran during the check", "run this command again");
     if (names_by_hash.size() == 1)

@@ -94,6 +94,11 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
 
   if (survivor->is_older_copy())
     fprintf(stderr, "%s is a stale copy of this member's data: other members have seen a newer state\n", dir.c_str());
+  if (survivor->has_corrupt_alarm())
+    fprintf(stderr,
+            "Warning: the member in %s has the alarm CORRUPT, so it may lack acknowledged writes. If another member "
+            "does not print this warning, use the data of that member\n",
+            dir.c_str());
   return survivor;
 }
 

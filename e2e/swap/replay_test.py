@@ -66,6 +66,13 @@ def test_members_at_different_revisions_raise_the_alarm(work, behind):
         urls = f"--initial-cluster={member.initial_cluster}", f"--initial-advertise-peer-urls={member.peer_url}"
         snapshot = work / ("older" if number < behind else "newer")
         run(programs.etcd("etcdutl"), "snapshot", "restore", snapshot, f"--data-dir={member.data}", f"--name={member.name}", *urls)
-    replace(cluster.start())
+    assert "does not have revision 3" in cluster.start().ctl("check", "migration", code=1).stdout
+    replace(cluster)
     wait_for("the alarm", lambda: "CORRUPT" in cluster[0].ctl("alarm", "list").stdout, 60)
     assert not [line for member in cluster for line in member.lines("the migration from etcd is complete")]
+
+    for member in cluster:
+        member.ctl("alarm", "list")  # The member applies the alarm before it answers.
+    cluster.kill()
+    saves = [run(programs.FAIRLEADCTL, "snapshot", "save", work / f"{member.name}.db", f"--data-dir={member.data}") for member in cluster]
+    assert ["CORRUPT" in save.stderr for save in saves] == [behind == 1, False, behind == 2]

@@ -41,11 +41,12 @@ Status check_survivor(io::Disk& disk, const std::string& dir) {
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
   if (disk.exists(dir + "/manifest")) return {};
   if (is_etcd_directory(disk, dir))
-    return failed_precondition(dir +
-                               " is an etcd data directory. Unless another member has newer data, restore its database "
-                               "as a snapshot without a checksum: "
-                               "snapshot restore --skip-hash-check " +
-                               dir + "/member/snap/db");
+    return failed_precondition(
+        dir +
+        " is an etcd data directory. To keep all of its writes, start etcd or Fairlead on it. "
+        "As a last resort, restore its database, which lacks the writes that are only in the WAL: "
+        "snapshot restore --skip-hash-check " +
+        dir + "/member/snap/db");
   if (storage::is_data_directory(disk, dir))
     return failed_precondition(
         dir + " is a WAL directory: pass it with --wal-dir, and the member's data directory with --data-dir");
@@ -148,6 +149,12 @@ void Survivor::pin() {
   store_->checkpoint({metadata.applied, metadata.applied_term, metadata.cluster, metadata.feature_level,
                       log_->durable_position(), std::make_shared<mvcc::FrozenTail>(state_.keyspace().freeze())},
                      finish);
+}
+
+bool Survivor::has_corrupt_alarm() const {
+  const auto& alarms = state_.alarms().all();
+  return alarms.contains({store_->identity().member, state::AlarmType::kCorrupt}) ||
+         alarms.contains({MemberId(), state::AlarmType::kCorrupt});
 }
 
 Result<Survivor::Content> Survivor::content() {

@@ -58,6 +58,8 @@ class Survivor {
   const std::string& storage_version() const { return storage_version_; }  // valid after writing the snapshot
   // Returns whether the directory is stale, meaning that peers have seen a later state of this member.
   bool is_older_copy() const { return older_copy_; }
+  // Returns whether a CORRUPT alarm names this member or the whole cluster. Valid after replay().
+  bool has_corrupt_alarm() const;
 
  private:
   explicit Survivor(const io::World& world);
