@@ -15,7 +15,8 @@ from harness import ROOT, Cluster, Process, programs, run
 CLIENT = ROOT / "build/heavy-client"
 PATTERNS = re.findall(r'^\t"([a-z-]+)": ', Path(__file__).with_name("client").joinpath("patterns.go").read_text(), re.MULTILINE)
 WITH_USERS = ["login-burst", "watches-across-a-restart"]
-SHORT = ["hundreds-of-large-puts", "keep-alive-once", "large-delete-with-prev-kv", "snapshot-across-a-stop", "writes-across-restarts"]
+SHORT = ["hundreds-of-large-puts", "keep-alive-once", "large-delete-with-prev-kv", "snapshot-across-a-stop"]
+SHORT += ["leases-across-restarts", "writes-across-restarts"]
 CASES = [(pattern, "") for pattern in PATTERNS if pattern not in WITH_USERS]
 CASES += [(pattern, tokens) for pattern in WITH_USERS for tokens in ("simple", "jwt")]
 
@@ -53,7 +54,7 @@ def token_flags(work, tokens):
 def test_no_request_fails(work, new_cluster, short, pattern, tokens, server):
     if short and (pattern not in SHORT or server == "etcd"):
         pytest.skip("only in the full run")
-    replicated = "put" in pattern or pattern == "writes-across-restarts"
+    replicated = "put" in pattern or pattern.endswith("-across-restarts")
     # The servers derive their request timeout from this. On a busy machine, hundreds of megabytes need a long one.
     election_timeout = 10_000 if "large-puts" in pattern else 3000
     flags = ["--bcrypt-cost=7", f"--election-timeout={election_timeout}", *token_flags(work, tokens)]

@@ -24,6 +24,9 @@ bool served_when_fenced(std::string_view path) {
          !path.starts_with("/fairleadpb.Replication/");
 }
 
+// etcd's Go client retries KeepAliveOnce only after an error whose message is not one of etcd's.
+Status err_stopping() { return unavailable("fairlead: the member is stopping; try another one"); }
+
 }  // namespace
 
 bool uses_keys(std::string_view path) {
@@ -40,7 +43,7 @@ bool is_fenced(const node::Node& node) {
 
 Status retryable_if_stopping(const node::Node& node, const Status& status) {
   if (status.code() != Code::kUnavailable || !node.draining()) return status;
-  return unavailable("fairlead: the member is stopping; try another one");
+  return err_stopping();
 }
 
 Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) {}
@@ -57,7 +60,7 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   // A proxy checks the cluster's health with a read, which would succeed although no write can commit.
   if (!call.metadata("fairlead-health-check").empty()) RETURN_IF_ERROR(node_.progress().check_writes());
   if (request && !is_wait(call.path())) return {};
-  if (refuses_endless_calls_ && !is_download(call.path())) return node::err_stopped();
+  if (refuses_endless_calls_ && !is_download(call.path())) return request ? node::err_stopped() : err_stopping();
   if (streams_.size() >= streams_prune_at_) {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
     streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
@@ -121,7 +124,8 @@ void Admission::on_role_changed() {
 
 void Admission::end_endless_calls() {
   refuses_endless_calls_ = true;
-  end_streams(node::err_stopped(), [](const OpenStream& s) { return s.call->done() || !is_download(s.call->path()); });
+  end_streams(node::err_stopped(), [](const OpenStream& s) { return s.call->done() || s.is_wait; });
+  end_streams(err_stopping(), [](const OpenStream& s) { return s.call->done() || !is_download(s.call->path()); });
 }
 
 void Admission::schedule_check() {

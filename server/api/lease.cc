@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/lifetime.h"
+#include "server/api/admit.h"
 #include "server/api/kv_codec.h"
 #include "server/api/proto_util.h"
 
@@ -56,7 +57,7 @@ class KeepAliveCall final : public net::CallHandler {
     request.ttl = ttl;
     for (; !waiting_.empty() && waiting_.front().ttl; waiting_.pop_front(), ++first_) {
       const Request& front = waiting_.front();
-      if (!front.status.is_ok()) return call->finish(front.status);
+      if (!front.status.is_ok()) return call->finish(retryable_if_stopping(service_.node(), front.status));
       call->send_message(encode_keep_alive_response(service_.header(), front.id, *front.ttl));
     }
     if (paused_ && waiting_.size() < kKeepAlivesInFlightMax) call->pause_input(paused_ = false);

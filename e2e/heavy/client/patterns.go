@@ -46,6 +46,7 @@ var patterns = map[string]func(*run){
 	"login-burst":                  loginBurst,
 	"watches-across-a-restart":     watchesAcrossARestart,
 	"writes-across-restarts":       writesAcrossRestarts,
+	"leases-across-restarts":       leasesAcrossRestarts,
 	"snapshot-across-a-stop":       snapshotAcrossAStop,
 }
 
@@ -292,3 +293,19 @@ func watchesAcrossARestart(r *run) {
 }
 
 func writesAcrossRestarts(r *run) { r.writeUntil(r.requestStop()) }
+
+func leasesAcrossRestarts(r *run) {
+	lease, err := r.client.Grant(r.ctx, 600)
+	if !r.ok(err) {
+		return
+	}
+	done := r.requestStop()
+	r.parallel(20, 20, func(int) error {
+		for done.Err() == nil {
+			r.ok(errorOf(r.client.KeepAliveOnce(r.ctx, lease.ID)))
+			r.ok(errorOf(r.client.TimeToLive(r.ctx, lease.ID)))
+			time.Sleep(time.Millisecond)
+		}
+		return nil
+	})
+}
