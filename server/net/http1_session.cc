@@ -155,6 +155,7 @@ class Http1Session final : public Session {
  private:
   using Parser = beast_http::request_parser<beast_http::string_body>;
   void parse();
+  void add_carriage_returns();
   Status parse_some(bool& progress);
   void new_parser();
   void serve();
@@ -189,6 +190,8 @@ class Http1Session final : public Session {
   bool keep_alive_ = true, head_only_ = false, http10_ = false;  // of the current request
   bool head_written_ = false, told_continue_ = false, eof_ = false, reading_paused_ = false;
   bool is_duplex_ = false;  // of the current request
+
+  size_t header_line_start_ = 0;  // the offset in input_ of the first header line that is not complete
 };
 
 // --- reply
@@ -270,6 +273,25 @@ void Http1Session::parse() {
   if (!reply_ && input_.empty() && parser_ && !parser_->got_some()) request_since_ = 0;
 }
 
+// Beast requires CRLF. etcd also accepts LF alone in a header (RFC 9112, section 2.2), which probes in shell scripts send.
+void Http1Session::add_carriage_returns() {
+  std::string fixed;
+  size_t copied = 0;
+  for (bool is_empty_line = false; !is_empty_line;) {
+    const size_t end = input_.find('\n', header_line_start_);
+    if (end == std::string::npos) break;
+    const size_t size = end - std::exchange(header_line_start_, end + 1);
+    const bool has_return = size > 0 && input_[end - 1] == '\r';
+    is_empty_line = size == (has_return ? 1 : 0);
+    if (has_return) continue;
+    fixed.append(input_, copied, end - copied).push_back('\r');
+    copied = end;
+  }
+  if (fixed.empty()) return;
+  header_line_start_ += fixed.size() - copied;
+  input_.replace(0, copied, fixed);
+}
+
 Status Http1Session::parse_some(bool& progress) {
   // Beast takes for granted (by an assertion) that it is not asked twice about a last chunk shorter than this, and a
   // client may send it byte by byte. Nothing shorter ends a chunked body, except the final CRLF in newer versions,
@@ -283,9 +305,11 @@ Status Http1Session::parse_some(bool& progress) {
     input_.erase(0, std::min(input_.find_first_not_of("\r\n"), input_.size()));
     return Status();
   }
+  if (!parser_->is_header_done()) add_carriage_returns();
   boost::beast::error_code error;
   size_t used = parser_->put(boost::asio::const_buffer(input_.data(), input_.size()), error);
   input_.erase(0, used);
+  header_line_start_ -= std::min(header_line_start_, used);
   progress = used > 0;
   if (error == beast_http::error::need_more) error = {};
   if (error == beast_http::error::header_limit) {
