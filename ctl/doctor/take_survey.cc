@@ -127,7 +127,7 @@ class Surveyor {
     if (!login_.ok() && is_transient(login_) && is_etcd_error(status, "user name is empty"))
       v.error = "it responds, but the login failed, which needs a quorum with working disks: " + short_error(login_);
     if (client_.has_login() && client_.token().empty() && is_transient(status) && connects(endpoint))
-      v.error += "; it accepts connections, but a login needs a quorum, which the cluster may have lost";
+      v.error += "; it accepts connections, but a login needs a quorum, which the cluster may have lost (the console at /ui/ works without one)";
   }
 
   // Through the quorum, from any member that can; else as one of them knows it.

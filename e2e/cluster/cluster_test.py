@@ -268,3 +268,31 @@ def test_a_stopping_member_fails_a_login_with_an_error_that_clients_retry(work):
         wait_for("the login", lambda: any(n for name, n in member.metrics().items() if "started" in name and "Authenticate" in name))
         member.stop()
         assert login.result().status == 503 and "fairlead: the member is stopping" in login.result().text
+
+
+def test_a_member_exits_when_its_files_are_gone(work):
+    members = [Member(work, f"m{number}") for number in range(5)]
+    deleted, moved, without_log, without_wal_dir, without_floor = members
+    without_wal_dir.flags = [f"--wal-dir={work / 'wal'}"]
+    without_floor.flags = ["--fairlead-free-space-floor=0"]
+    for member in members:
+        member.start().put("key", "value")
+    moved.data.rename(work / "elsewhere")
+    run("rm", "-rf", deleted.data, without_floor.data, work / "wal", *without_log.data.glob("log/*"))
+    assert [member.wait() for member in members] == [1] * len(members)
+
+    (work / "elsewhere").rename(moved.data)
+    assert moved.start().get("key") == "value"
+
+
+@pytest.mark.parametrize("piece_bytes", [1, 7, 1000])
+def test_http_lines_may_end_without_a_carriage_return(member, piece_bytes):
+    body = json.dumps({"key": b64("key"), "value": b64("value")}, indent=1)
+    requests = f"POST /v3/kv/put HTTP/1.1\nHost: a\r\nContent-Length: {len(body)}\n\n{body}GET /health HTTP/1.0\n\n".encode()
+    with socket.create_connection(member.url.removeprefix("http://").split(":"), TIMEOUT) as connection:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for start in range(0, len(requests), piece_bytes):
+            connection.sendall(requests[start : start + piece_bytes])
+            member.request("GET", "/livez")  # The member has then read the piece.
+        assert connection.makefile().read().count(" 200 OK") == 2
+    assert member.get("key") == "value"

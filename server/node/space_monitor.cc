@@ -23,7 +23,23 @@ constexpr uint64_t kCheckStep = 1 << 20;  // before the first measurement
 struct Measurement {
   FreeSpace::Free free;
   Status status;
+  Status files;
 };
+
+// Writes to an open file succeed after it has been deleted, but the next start would not find them. This runs on a
+// worker. An open log always has at least one segment.
+Status check_files_exist(io::Disk& disk, const std::string& dir, const std::string& log_dir) {
+  const auto missing = [](const std::string& what) {
+    return failed_precondition(what + " was deleted, moved or unmounted while the member was running: " +
+                               "put it back, replace the member, or restore a backup");
+  };
+  if (const std::string manifest = dir + "/manifest"; !disk.exists(manifest)) return missing(manifest);
+  const Result<std::vector<std::string>> names = disk.list(log_dir);
+  const auto is_segment = [](const std::string& name) { return name.starts_with("log-"); };
+  // Listing also fails for lack of file descriptors.
+  const bool has_log = names.is_ok() ? std::ranges::any_of(*names, is_segment) : disk.exists(log_dir);
+  return has_log ? Status() : missing("the WAL in " + log_dir);
+}
 
 // Runs on a worker.
 void measure_free_space(io::Disk& disk, const std::string& dir, const std::string& log_dir, uint64_t ballast_bytes,
@@ -155,34 +171,37 @@ uint64_t SpaceMonitor::catch_up_log_bytes_max() const {
   return kSnapshotLogFactorMax * free_space_.log_share(usage, wanted / kSnapshotLogFactorMax);
 }
 
+// The check for deleted files shares the wakeup of the measurement, and also runs if there is no floor.
 void SpaceMonitor::measure() {
-  if (replica_.config.free_space_floor_bytes == 0 || replica_.stopped || measuring_) return;
+  if (replica_.stopped || measuring_) return;
   measuring_ = true;
   replica_.world.loop->cancel_timer(std::exchange(measure_timer_, 0));
-  const FreeSpace::Usage then = disk_usage();
+  const bool has_floor = replica_.config.free_space_floor_bytes > 0;
   const uint64_t ballast_from = 2 * (free_space_.known() ? free_space_.floor() : 0) + 2 * replica_.config.ballast_bytes;
   auto measured = std::make_shared<Measurement>();
-  replica_.run_on_worker([measured, disk = replica_.world.disk, dir = replica_.config.data_dir,
-                          log_dir = replica_.config.log_dir, ballast = replica_.config.ballast_bytes,
-                          ballast_from] { measure_free_space(*disk, dir, log_dir, ballast, ballast_from, *measured); },
-                         [this, measured, then] {
-                           if (replica_.stopped) return;
-                           measuring_ = false;
-                           if (std::exchange(measurement_outdated_, false)) return measure();
-                           if (measured->status.is_ok()) {
-                             free_space_.set_measurement(measured->free, then);
-                             replica_.stats.free_bytes = std::min(measured->free.data, measured->free.log);
-                           }
-                           check_space();
-                           for (const auto& done : std::exchange(after_measurement_, {})) done();
-                           const bool soon = free_space_.low() || free_space_.tight(disk_usage());
-                           const io::Nanos after = soon ? std::min(kMeasureSoon, replica_.config.space_look_interval)
-                                                        : replica_.config.space_look_interval;
-                           measure_timer_ = replica_.after(after, [this] {
-                             measure_timer_ = 0;
-                             measure();
-                           });
-                         });
+  auto work = [measured, disk = replica_.world.disk, dir = replica_.config.data_dir, log_dir = replica_.config.log_dir,
+               used_log_dir = replica_.log->dir(), has_floor, ballast = replica_.config.ballast_bytes, ballast_from] {
+    measured->files = check_files_exist(*disk, dir, used_log_dir);
+    if (has_floor && measured->files.is_ok()) measure_free_space(*disk, dir, log_dir, ballast, ballast_from, *measured);
+  };
+  replica_.run_on_worker(std::move(work), [this, measured, has_floor, then = disk_usage()] {
+    if (replica_.stopped) return;
+    if (!measured->files.is_ok()) return replica_.fatal(measured->files);
+    measuring_ = false;
+    if (std::exchange(measurement_outdated_, false)) return measure();
+    if (has_floor && measured->status.is_ok()) {
+      free_space_.set_measurement(measured->free, then);
+      replica_.stats.free_bytes = std::min(measured->free.data, measured->free.log);
+    }
+    if (has_floor) check_space();
+    for (const auto& done : std::exchange(after_measurement_, {})) done();
+    const bool soon = free_space_.low() || free_space_.tight(disk_usage());
+    const io::Nanos interval = replica_.config.space_look_interval;
+    measure_timer_ = replica_.after(soon ? std::min(kMeasureSoon, interval) : interval, [this] {
+      measure_timer_ = 0;
+      measure();
+    });
+  });
 }
 
 // Runs in every iteration, and is cheap unless much was written.
