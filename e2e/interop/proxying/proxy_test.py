@@ -494,6 +494,8 @@ def test_the_cache_does_not_outlive_a_permission(work, member):
     assert ctl(proxy.address, "get", "secret", "--consistency=s").stdout == "secret\n1\n"
     member.call("auth/enable")
     wait_for("the denial", lambda: "user name is empty" in ctl(proxy.address, "get", "secret", "--consistency=s", code=None).stderr)
+    member.stop()
+    assert ctl(proxy.address, "get", "secret", "--consistency=s", "--command-timeout=1s", code=None).stdout == ""
 
 
 # ---- TLS

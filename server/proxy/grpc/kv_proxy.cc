@@ -146,13 +146,13 @@ void KvProxy::range(net::CallRef call, const Bytes& bytes) {
   RangeRequest request;
   if (!parsed(*call, bytes, request)) return;
   std::string who = who_asks(*call);
+  const bool has_token = !call->metadata("token").empty() || !call->metadata("authorization").empty();
   if (request.serializable() && !ordering_) {
     Bytes answer;
     RangeCache::Found found = cache_.find(who, request, &answer, loop_.now() - kCacheAgeMax);
     // As with etcd's proxy, the cache outlasts an outage. But a token may have expired.
-    const bool has_token = !call->metadata("token").empty() || !call->metadata("authorization").empty();
     if (found == RangeCache::Found::kNo && !has_token && !upstream_.is_connected())
-      found = cache_.find(who, request, &answer);
+      found = cache_.find(who, request, &answer, denied_at_);
     ++(found == RangeCache::Found::kNo ? stats_.cache_misses : stats_.cache_hits);
     if (found == RangeCache::Found::kYes) return call->reply(answer);
     if (found == RangeCache::Found::kCompacted)
@@ -166,7 +166,9 @@ void KvProxy::range(net::CallRef call, const Bytes& bytes) {
   uint64_t since = cache_.writes();
   read_in_order<RangeResponse>(
       call, upstream_call(*call, kRange, std::move(out), true), 0, seen_,
-      [this, who, original, since, miss](net::ServerCall& c, const Status& status, Bytes reply) {
+      [this, who, original, since, miss, has_token](net::ServerCall& c, const Status& status, Bytes reply) {
+        const bool denied = status.code() == Code::kPermissionDenied || status.message().ends_with("user name is empty");
+        if (denied && !has_token) denied_at_ = loop_.now();
         if (status.is_ok() && leasing_) leasing_->seen_revision(header_revision(reply));
         if (status.is_ok() && miss) leasing_->on_read(*miss, reply);
         bool fresh = original->revision() > 0 || header_revision(reply) >= written_;

@@ -64,6 +64,7 @@ class KvProxy {
   const bool ordering_;
   Leasing* const leasing_;  // null: off
   RangeCache cache_;
+  io::Nanos denied_at_ = 0;  // when a member last denied a read without a token
   Stats stats_;
   int64_t seen_ = 0;     // what reads in order must reach
   int64_t written_ = 0;  // by the latest write through this proxy
