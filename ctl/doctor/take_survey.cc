@@ -126,6 +126,8 @@ class Surveyor {
     if (!status.ok() && v.error.empty()) v.error = short_error(status);
     if (!login_.ok() && is_transient(login_) && is_etcd_error(status, "user name is empty"))
       v.error = "it responds, but the login failed, which needs a quorum with working disks: " + short_error(login_);
+    if (is_etcd_error(login_, "corrupt cluster") && is_etcd_error(status, "user name is empty"))
+      v.error = "it responds, but refuses logins because it has the alarm CORRUPT; add the other members to --endpoints";
     if (client_.has_login() && client_.token().empty() && is_transient(status) && connects(endpoint))
       v.error += "; it accepts connections, but a login needs a quorum, which the cluster may have lost (the console at /ui/ works without one)";
   }

@@ -60,6 +60,9 @@ EndpointHealth health_of(ClientOptions options, const std::string& endpoint) {
     h.error = error_text(status);
     return h;
   }
+  // The command is also a liveness probe, so it must succeed on a standby and on a demoted cluster.
+  if (is_role_error(status))
+    fprintf(stderr, "Warning: %s rejects writes: %s\n", endpoint.c_str(), status.error_message().c_str());
   pb::AlarmResponse alarms;
   status = client.call<pb::Maintenance>(&pb::Maintenance::Stub::Alarm, pb::AlarmRequest(), &alarms, true);
   if (!status.ok()) {

@@ -296,3 +296,14 @@ def test_http_lines_may_end_without_a_carriage_return(member, piece_bytes):
             member.request("GET", "/livez")  # The member has then read the piece.
         assert connection.makefile().read().count(" 200 OK") == 2
     assert member.get("key") == "value"
+
+
+def test_status_explains_why_a_corrupt_member_refuses_the_login(work):
+    cluster, root = Cluster(work, flags=["--bcrypt-cost=4"]).start(), f"root:{secrets.token_hex(8)}"
+    leader, corrupt = cluster.leader(), cluster.followers()[0]
+    member_id = corrupt.call("maintenance/status", {})["header"]["member_id"]
+    leader.call("maintenance/alarm", {"action": "ACTIVATE", "memberID": member_id, "alarm": "CORRUPT"})
+    leader.ctl("user", "add", root)
+    leader.ctl("auth", "enable")
+    status = f"--user={root}", "--command-timeout=2s", "status"
+    wait_for("the explanation", lambda: "refuses logins because it has the alarm CORRUPT" in corrupt.ctl(*status, code=1).stdout)

@@ -85,7 +85,7 @@ def test_a_standby_is_healthy_and_rejects_what_needs_the_primary(pair, work):
     assert "standby" in target[0].request("PUT", "/v2/keys/a").text
     assert [target[0].request("GET", path).status for path in ("/readyz", "/readyz/primary")] == [200, 503]
     assert pair.source[0].request("GET", "/readyz/primary").status == 200
-    target.ctl("endpoint", "health")
+    assert "rejects writes: fairlead: this cluster is a standby" in target.ctl("endpoint", "health").stderr
     target.ctl("snapshot", "save", work / "standby.db")
     assert "Replication: standby, timeline" in target.ctl("status").stdout
     assert "standby, timeline" in target.ctl("doctor", code=None).stdout

@@ -103,8 +103,8 @@ Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal)
                                std::string(kSnapshotAdvice));
   if (!out.members.contains(out.member))
     return failed_precondition(
-        "the member that owns the WAL is not in the database: it was removed from the cluster. " +
-        std::string(kSnapshotAdvice));
+        "the member that owns the WAL is not in the database: it was removed from the cluster. "
+        "To use this machine again, add it as a new member with an empty data directory");
   if (out.config.voters.empty()) return data_loss("the database lists no voting member");
   return out;
 }
