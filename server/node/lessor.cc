@@ -271,7 +271,10 @@ void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
 void Lessor::time_to_live_until(int64_t id, bool keys, io::Nanos deadline, TimeToLiveDone respond) {
   TimeToLiveDone done = [this, id, keys, deadline, respond = std::move(respond)](const Status& status,
                                                                                  const LeaseTimeToLive* lease) {
-    const bool leader_expected = replica_.has_leader() || replica_.raft->failover().active();
+    // As on etcd, the call outlasts an ordinary election, but reports a lost quorum before its deadline.
+    const io::Nanos waited = replica_.config.request_timeout() - (deadline - replica_.now());
+    const bool leader_expected =
+        replica_.has_leader() || replica_.raft->failover().active() || waited < 3 * replica_.config.election_timeout;
     if (!leader_expected || !should_retry(status, deadline)) return respond(status, lease);
     replica_.after(kLeaderRetry,
                    [this, id, keys, deadline, respond] { time_to_live_until(id, keys, deadline, respond); });

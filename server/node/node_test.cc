@@ -454,6 +454,17 @@ int64_t time_to_live(TestCluster& cluster, size_t member, int64_t id) {
   return ttl;
 }
 
+TEST(NodeLease, TimeToLiveWaitsForAnElection) {
+  TestCluster cluster(3);
+  cluster.form();
+  const int64_t id = grant(cluster, 0, 60);
+  for (size_t member : {0, 1}) cluster.kill(member);
+  cluster.run_for(5 * kSecond);
+  ASSERT_FALSE(cluster.node(2).has_leader());
+  for (size_t member : {0, 1}) cluster.start(member);
+  EXPECT_GT(time_to_live(cluster, 2, id), 0);
+}
+
 // The leader at 0 has had the lease for `seconds` when 1 takes over: what is left there.
 int64_t left_after_a_change(bool checkpoints, int seconds, bool restart) {
   TestCluster cluster(3, [checkpoints](size_t, Config& c) {
