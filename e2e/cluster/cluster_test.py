@@ -188,6 +188,21 @@ def test_a_waiter_that_lost_its_key_does_not_become_the_owner(cluster, method, r
         waiter.result()
 
 
+@pytest.mark.parametrize("method", ["election/campaign", "lock/lock"])
+def test_a_stopping_member_removes_its_waiters_before_they_fail(work, method):
+    cluster = Cluster(work).start()
+    stopping, other = cluster.leader(), cluster.followers()[0]
+    other.call(method, {"name": b64("name"), "lease": other.call("lease/grant", {"TTL": 3600})["ID"]})
+    other.call("lease/grant", {"ID": 1, "TTL": 3600})
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        waiter = pool.submit(stopping.call, method, {"name": b64("name"), "lease": 1}, timeout=TIMEOUT)
+        wait_for("the waiter's key", lambda: other.get("name/1") is not None)
+        pool.submit(stopping.stop)
+        with pytest.raises(CallError, match="server stopped"):
+            waiter.result()
+        assert other.get("name/1") is None
+
+
 def test_rollback_skips_locks_and_names_a_key_without_history(cluster):
     lease = ctl(cluster, "lease", "grant", "3600").split()[1]
     for line in (

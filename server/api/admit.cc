@@ -4,6 +4,7 @@
 
 #include "base/failpoint.h"
 #include "base/text.h"
+#include "server/api/waiter.h"
 
 namespace fairlead::api {
 namespace {
@@ -124,8 +125,10 @@ void Admission::on_role_changed() {
 
 void Admission::end_endless_calls() {
   refuses_endless_calls_ = true;
-  end_streams(node::err_stopped(), [](const OpenStream& s) { return s.call->done() || s.is_wait; });
-  end_streams(err_stopping(), [](const OpenStream& s) { return s.call->done() || !is_download(s.call->path()); });
+  end_streams(err_stopping(),
+              [](const OpenStream& s) { return s.call->done() || (!s.is_wait && !is_download(s.call->path())); });
+  for (const OpenStream& stream : std::vector(streams_))
+    if (stream.is_wait) stop_waiter(*stream.call);
 }
 
 void Admission::schedule_check() {

@@ -23,6 +23,7 @@ class WaiterCall final : public net::CallHandler {
   explicit WaiterCall(std::shared_ptr<Waiter> waiter) : waiter_(std::move(waiter)) {}
   ~WaiterCall() override { waiter_->detach(); }
   void on_cancel(net::ServerCall&, const Status&) override { waiter_->abandon(); }
+  void stop_waiting() { waiter_->stop_waiting(); }
 
  private:
   std::shared_ptr<Waiter> waiter_;
@@ -153,6 +154,7 @@ void Waiter::wait_for_earlier() {
 }
 
 void Waiter::watch(std::string key, int64_t revision) {
+  if (!may_wait_) return leave_and_fail();
   watched_ = std::move(key);
   self_ = shared_from_this();
   stream_ = service_.node().watches().open(this);
@@ -207,14 +209,30 @@ void Waiter::check_still_there() {
                                 });
 }
 
-void Waiter::leave() {
+void Waiter::leave(std::function<void()> on_deleted) {
   if (keeps_key_ || !std::exchange(in_, false)) return;
   mvcc::TxnRequest txn;
   txn.compares.push_back(created_at(key_, create_revision_));
   mvcc::DeleteRangeRequest gone;
   gone.key = key_;
   txn.success.push_back(mvcc::RequestOp{gone});
-  service_.node().propose(caller_, txn, [self = shared_from_this()](const Status&, const mvcc::ApplyResult*) {});
+  service_.node().propose(caller_, txn,
+                          [self = shared_from_this(), on_deleted = std::move(on_deleted)](
+                              const Status&, const mvcc::ApplyResult*) { on_deleted(); });
+}
+
+// The error must follow the deletion. Otherwise a retry on another member could get the lock with the same key, and
+// then lose it.
+void Waiter::leave_and_fail() {
+  leave([this] { finish(node::err_stopped(), 0); });
+}
+
+void Waiter::stop_waiting() {
+  may_wait_ = false;
+  if (stream_ == 0) return;  // The current step either ends the call or reaches watch().
+  service_.node().watches().close(std::exchange(stream_, 0));
+  const std::shared_ptr<Waiter> self = std::move(self_);
+  leave_and_fail();
 }
 
 void Waiter::abandon() {
@@ -236,6 +254,12 @@ void Waiter::finish(const Status& status, int64_t revision) {
   if (std::exchange(over_, true)) return;
   call_ = {};
   std::exchange(done_, nullptr)(status, revision);
+}
+
+void stop_waiter(net::ServerCall& call) {
+  if (call.done()) return;
+  auto* handler = dynamic_cast<WaiterCall*>(call.handler());
+  handler ? handler->stop_waiting() : call.finish(node::err_stopped());
 }
 
 void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,

@@ -28,6 +28,8 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void abandon();
   // The server has ended the call. The key stays, so that the client can continue to wait on another member.
   void detach();
+  // The member is shutting down. Instead of waiting, the waiter deletes its key and fails, as on etcd.
+  void stop_waiting();
 
   const std::string& key() const { return key_; }
   int64_t lease() const { return lease_; }
@@ -44,7 +46,8 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void watch(std::string key, int64_t revision);
   void watch_over();
   void check_still_there();
-  void leave();  // deletes the key
+  void leave(std::function<void()> on_deleted = [] {});  // deletes the key
+  void leave_and_fail();
   void finish(const Status& status, int64_t revision);
 
   const Service& service_;
@@ -62,6 +65,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   bool in_ = false;  // the key was written
   bool over_ = false;
   bool keeps_key_ = false;
+  bool may_wait_ = true;
   Done done_;
   mvcc::StreamId stream_ = 0;
   std::shared_ptr<Waiter> self_;  // while a watch is open
@@ -70,6 +74,9 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
 // Answers the call with `reply` once the waiter owns. A call that is cancelled abandons it.
 void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
                 std::function<Bytes(const Waiter& waiter, int64_t revision)> reply);
+
+// Ends a call of Lock or Campaign for a shutdown.
+void stop_waiter(net::ServerCall& call);
 
 // A lease in a key's name.
 std::string lease_text(int64_t lease);
