@@ -7,6 +7,7 @@ import http.client
 import json
 import secrets
 import shutil
+import signal
 import socket
 import ssl
 import threading
@@ -201,6 +202,25 @@ def test_a_stopping_member_removes_its_waiters_before_they_fail(work, method):
         with pytest.raises(CallError, match="server stopped"):
             waiter.result()
         assert other.get("name/1") is None
+
+
+def test_a_lagging_member_that_stops_does_not_release_a_lock(work):
+    cluster = Cluster(work).start()
+    leader, lagging = cluster.leader(), cluster.followers()[0]
+    first, second = ({"name": b64("name"), "lease": leader.call("lease/grant", {"ID": number, "TTL": 3600})["ID"]} for number in (1, 2))
+    leader.call("lock/lock", first)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pool.submit(lagging.call, "lock/lock", second, timeout=TIMEOUT)
+        wait_for("the waiter's watch", lambda: lagging.metrics()["etcd_debugging_mvcc_watcher_total"] == 1)
+        lagging.send_signal(signal.SIGSTOP)
+        for _ in range(8):  # The member then needs several reads to learn of the release.
+            leader.put("backlog", "v" * 1_000_000)
+        leader.call("lease/revoke", {"ID": 1})
+        leader.call("lock/lock", second)
+        lagging.send_signal(signal.SIGTERM)
+        lagging.send_signal(signal.SIGCONT)
+        lagging.wait()
+    assert leader.get("name/2") is not None
 
 
 def test_rollback_skips_locks_and_names_a_key_without_history(cluster):

@@ -148,14 +148,15 @@ void Waiter::wait_for_earlier() {
                                     return self->finish(status, 0);
                                   }
                                   if (!result->kvs.items.empty())
-                                    return self->watch(std::string(result->kvs.items[0].key), result->revision);
+                                    return self->watch(result->kvs.items[0], result->revision);
                                   self->check_still_there();
                                 });
 }
 
-void Waiter::watch(std::string key, int64_t revision) {
-  if (!may_wait_) return leave_and_fail();
-  watched_ = std::move(key);
+void Waiter::watch(const mvcc::KeyValue& earlier, int64_t revision) {
+  watched_ = earlier.key;
+  watched_create_revision_ = earlier.create_revision;
+  if (!may_wait_) return leave_unless_owner();
   self_ = shared_from_this();
   stream_ = service_.node().watches().open(this);
   mvcc::WatchCreateRequest create;
@@ -209,22 +210,33 @@ void Waiter::check_still_there() {
                                 });
 }
 
-void Waiter::leave(std::function<void()> on_deleted) {
-  if (keeps_key_ || !std::exchange(in_, false)) return;
+mvcc::TxnRequest Waiter::deletion() const {
   mvcc::TxnRequest txn;
   txn.compares.push_back(created_at(key_, create_revision_));
   mvcc::DeleteRangeRequest gone;
   gone.key = key_;
   txn.success.push_back(mvcc::RequestOp{gone});
-  service_.node().propose(caller_, txn,
-                          [self = shared_from_this(), on_deleted = std::move(on_deleted)](
-                              const Status&, const mvcc::ApplyResult*) { on_deleted(); });
+  return txn;
 }
 
-// The error must follow the deletion. Otherwise a retry on another member could get the lock with the same key, and
-// then lose it.
-void Waiter::leave_and_fail() {
-  leave([this] { finish(node::err_stopped(), 0); });
+void Waiter::leave() {
+  if (keeps_key_ || !std::exchange(in_, false)) return;
+  service_.node().propose(caller_, deletion(), [self = shared_from_this()](const Status&, const mvcc::ApplyResult*) {});
+}
+
+// The key is deleted only while an earlier one exists. This member may lag, and the client may already have got the lock
+// with the same key through another member. The error follows the deletion, so that a retry creates a new key.
+void Waiter::leave_unless_owner() {
+  keeps_key_ = true;
+  mvcc::TxnRequest txn = deletion();
+  txn.compares.front() = created_at(watched_, watched_create_revision_);
+  service_.node().propose(caller_, txn,
+                          [self = shared_from_this()](const Status& status, const mvcc::ApplyResult* result) {
+                            if (self->over_) return;
+                            if (status.is_ok() && !std::get<mvcc::TxnResult>(result->reply).succeeded)
+                              return self->wait_for_earlier();
+                            self->finish(node::err_stopped(), 0);
+                          });
 }
 
 void Waiter::stop_waiting() {
@@ -232,7 +244,7 @@ void Waiter::stop_waiting() {
   if (stream_ == 0) return;  // The current step either ends the call or reaches watch().
   service_.node().watches().close(std::exchange(stream_, 0));
   const std::shared_ptr<Waiter> self = std::move(self_);
-  leave_and_fail();
+  leave_unless_owner();
 }
 
 void Waiter::abandon() {

@@ -28,7 +28,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void abandon();
   // The server has ended the call. The key stays, so that the client can continue to wait on another member.
   void detach();
-  // The member is shutting down. Instead of waiting, the waiter deletes its key and fails, as on etcd.
+  // The member is shutting down. Instead of waiting, the waiter deletes its key and fails.
   void stop_waiting();
 
   const std::string& key() const { return key_; }
@@ -43,11 +43,12 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void entered(const mvcc::ApplyResult& applied);
   void proclaim();
   void wait_for_earlier();
-  void watch(std::string key, int64_t revision);
+  void watch(const mvcc::KeyValue& earlier, int64_t revision);
   void watch_over();
   void check_still_there();
-  void leave(std::function<void()> on_deleted = [] {});  // deletes the key
-  void leave_and_fail();
+  mvcc::TxnRequest deletion() const;
+  void leave();  // deletes the key
+  void leave_unless_owner();
   void finish(const Status& status, int64_t revision);
 
   const Service& service_;
@@ -59,6 +60,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   std::string key_;
   std::string value_;
   std::string watched_;
+  int64_t watched_create_revision_ = 0;
   int64_t lease_;
   int64_t create_revision_ = 0;
   int64_t entered_revision_ = 0;
