@@ -46,12 +46,13 @@ cover_places
 fake_sysctls
 join_network "$node_ip"
 cd "$node_dir"
+# The tests run kubeadm as soon as containerd answers, and kubeadm names the node after its host.
+[ -z "${FAIRLEAD_KUBEADM:-}" ] || echo "$node" >/proc/sys/kernel/hostname
 start "containerd-$node" containerd -c "$node_dir/containerd.toml"
 wait_for 300 "containerd" ctr -a "$containerd_socket" version
 if [ -n "${FAIRLEAD_KUBEADM:-}" ]; then
   . "$root/e2e/kube/configs.sh"
   cgroup_root=$(cgroup_root)
-  echo "$node" >/proc/sys/kernel/hostname
   start "kubelet-$node" kubelet_for_kubeadm
   watch_over
 fi
