@@ -63,6 +63,12 @@ class Node:
         done = run(*self.command(words, *configuration), timeout=LONG)
         return done.stdout + done.stderr
 
+    def stop_kubelet(self):
+        """kubeadm reset does this through systemd. A running kubelet would create the mounts of its pods again."""
+        inside = "nsenter", "-t", self.first_process, "-m", "-p"
+        run(*inside, "rm", "/var/lib/kubelet/config.yaml")
+        run(*inside, "kill", "-KILL", run(*inside, "pgrep", "-x", "kubelet").stdout.strip())
+
     def set_image(self, settings):
         run("sed", "-i", f"s|image: .*|image: {image_of(settings)}|", self.manifest)
 
@@ -184,6 +190,7 @@ def test_three_nodes_move_and_kubeadm_keeps_working(images):
             assert "Non fatal issue" not in output, output
             assert image_of(FAIRLEAD) in node.manifest.read_text()
 
+        third.stop_kubelet()
         third.kubeadm(f"reset --force --cri-socket={third.registration['criSocket']}")
         assert len(cluster.etcdctl("member", "list").splitlines()) == 2
         assert not list((third.directory / "etcd").iterdir())
