@@ -342,8 +342,9 @@ TEST_F(SnapshotTest, CallsAboveTheLimitWait) {
 TEST_F(SnapshotTest, OneThatIsNotReadEndsOnlyIfAnotherWaits) {
   for (int i = 0; i < 4; ++i) ASSERT_TRUE(cluster_.put(0, "large", std::string(1'000'000, 'v')).is_ok());
   std::vector<SnapshotClient> paused(8);
+  std::vector<net::ClientCall*> calls;
   cluster_.world().post(client_host_, [&] {
-    for (SnapshotClient& client : paused) open(client)->pause_input(true);
+    for (SnapshotClient& client : paused) calls.emplace_back(open(client))->pause_input(true);
   });
   cluster_.run_for(150 * io::kSecond);
   ASSERT_EQ(api_->snapshots_open(), paused.size());
@@ -353,6 +354,13 @@ TEST_F(SnapshotTest, OneThatIsNotReadEndsOnlyIfAnotherWaits) {
   ASSERT_TRUE(cluster_.wait([&] { return backup.ended.has_value(); }, 90 * io::kSecond));
   EXPECT_EQ(backup.ended, Status());
   EXPECT_EQ(api_->snapshots_open(), paused.size() - 1);
+
+  cluster_.world().post(client_host_, [&] {
+    for (net::ClientCall* call : calls) call->pause_input(false);
+  });
+  const auto has_ended = [](const SnapshotClient& client) { return client.ended.has_value(); };
+  ASSERT_TRUE(cluster_.wait([&] { return std::ranges::all_of(paused, has_ended); }));
+  EXPECT_EQ(std::ranges::count_if(paused, [](const SnapshotClient& client) { return client.ended == Status(); }), 7);
 }
 
 template <typename Response>
