@@ -320,6 +320,23 @@ def test_a_member_exits_when_its_files_are_gone(work):
     assert moved.start().get("key") == "value"
 
 
+def test_a_member_exits_when_one_wal_segment_is_gone(work):
+    members = [Member(work, f"m{number}").start() for number in range(5)]
+    for member in members:
+        member.put("key", "value")
+        member.stop()
+        member.start().put("key", "newer")  # Each start begins a new segment.
+    oldest, current, preallocated, replaced, untouched = (sorted(member.data.glob("log/log-*")) for member in members)
+    oldest[0].unlink()
+    current[-2].unlink()
+    preallocated[-1].unlink()
+    shutil.copy(replaced[-2], work / "copy")
+    (work / "copy").rename(replaced[-2])
+    assert [member.wait() for member in members[:-1]] == [1] * 4
+    members[1].wait_for_log(f"the WAL segment {current[-2]} was deleted")
+    assert len(untouched) >= 3 and members[-1].get("key") == "newer"
+
+
 @pytest.mark.parametrize("piece_bytes", [1, 7, 1000])
 def test_http_lines_may_end_without_a_carriage_return(member, piece_bytes):
     body = json.dumps({"key": b64("key"), "value": b64("value")}, indent=1)

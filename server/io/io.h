@@ -126,6 +126,8 @@ class File {
   virtual Status truncate(uint64_t size) = 0;
   virtual Result<uint64_t> size() const = 0;
   virtual void drop_cache() const {}  // the next reads come from the device, where there is a page cache
+  // Returns true if `path` no longer names this file: it was deleted, moved or replaced. Needs no file descriptor.
+  virtual bool is_detached_from(const std::string& /*path*/) const { return false; }
   // Writes whole blocks and makes them durable, off the loop (io_uring, or a log thread); `done` runs on the loop.
   // Completions come in the order of submission. The file must stay open until then. Only for files opened with
   // OpenMode::kLog.

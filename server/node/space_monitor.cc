@@ -23,23 +23,40 @@ constexpr uint64_t kCheckStep = 1 << 20;  // before the first measurement
 struct Measurement {
   FreeSpace::Free free;
   Status status;
-  Status files;
 };
 
-// Writes to an open file succeed after it has been deleted, but the next start would not find them. This runs on a
-// worker. An open log always has at least one segment.
-Status check_files_exist(io::Disk& disk, const std::string& dir, const std::string& log_dir) {
-  const auto missing = [](const std::string& what) {
-    return failed_precondition(what + " was deleted, moved or unmounted while the member was running: " +
+// Writes to an open file succeed after it has been deleted, but the next start would not find them.
+class DeletedFileCheck {
+ public:
+  explicit DeletedFileCheck(const Replica& replica)
+      : manifest_(replica.config.data_dir + "/manifest"), segments_(replica.log->open_segments()) {}
+
+  // Runs on a worker, which also closes a segment that the log has removed meanwhile.
+  void run(io::Disk& disk) {
+    has_manifest_ = disk.exists(manifest_);
+    std::erase_if(segments_, [](const auto& segment) { return !segment.file->is_detached_from(segment.path); });
+    for (storage::Log::OpenSegment& segment : segments_) segment.file.reset();
+  }
+
+  bool has_manifest() const { return has_manifest_; }
+
+  Status result(const storage::Log& log) const {
+    if (!has_manifest_) return missing(manifest_);
+    for (const storage::Log::OpenSegment& segment : segments_)
+      if (!log.is_released(segment.number)) return missing("the WAL segment " + segment.path);
+    return {};
+  }
+
+ private:
+  static Status missing(const std::string& what) {
+    return failed_precondition(what + " was deleted, replaced or unmounted while the member was running: " +
                                "put it back, replace the member, or restore a backup");
-  };
-  if (const std::string manifest = dir + "/manifest"; !disk.exists(manifest)) return missing(manifest);
-  const Result<std::vector<std::string>> names = disk.list(log_dir);
-  const auto is_segment = [](const std::string& name) { return name.starts_with("log-"); };
-  // Listing also fails for lack of file descriptors.
-  const bool has_log = names.is_ok() ? std::ranges::any_of(*names, is_segment) : disk.exists(log_dir);
-  return has_log ? Status() : missing("the WAL in " + log_dir);
-}
+  }
+
+  const std::string manifest_;
+  std::vector<storage::Log::OpenSegment> segments_;  // after run(), only the missing ones
+  bool has_manifest_ = false;
+};
 
 // Runs on a worker.
 void measure_free_space(io::Disk& disk, const std::string& dir, const std::string& log_dir, uint64_t ballast_bytes,
@@ -179,14 +196,15 @@ void SpaceMonitor::measure() {
   const bool has_floor = replica_.config.free_space_floor_bytes > 0;
   const uint64_t ballast_from = 2 * (free_space_.known() ? free_space_.floor() : 0) + 2 * replica_.config.ballast_bytes;
   auto measured = std::make_shared<Measurement>();
-  auto work = [measured, disk = replica_.world.disk, dir = replica_.config.data_dir, log_dir = replica_.config.log_dir,
-               used_log_dir = replica_.log->dir(), has_floor, ballast = replica_.config.ballast_bytes, ballast_from] {
-    measured->files = check_files_exist(*disk, dir, used_log_dir);
-    if (has_floor && measured->files.is_ok()) measure_free_space(*disk, dir, log_dir, ballast, ballast_from, *measured);
+  auto files = std::make_shared<DeletedFileCheck>(replica_);
+  auto work = [measured, files, disk = replica_.world.disk, dir = replica_.config.data_dir,
+               log_dir = replica_.config.log_dir, has_floor, ballast = replica_.config.ballast_bytes, ballast_from] {
+    files->run(*disk);
+    if (has_floor && files->has_manifest()) measure_free_space(*disk, dir, log_dir, ballast, ballast_from, *measured);
   };
-  replica_.run_on_worker(std::move(work), [this, measured, has_floor, then = disk_usage()] {
+  replica_.run_on_worker(std::move(work), [this, measured, files, has_floor, then = disk_usage()] {
     if (replica_.stopped) return;
-    if (!measured->files.is_ok()) return replica_.fatal(measured->files);
+    if (const Status status = files->result(*replica_.log); !status.is_ok()) return replica_.fatal(status);
     measuring_ = false;
     if (std::exchange(measurement_outdated_, false)) return measure();
     if (has_floor && measured->status.is_ok()) {

@@ -74,6 +74,17 @@ bool Log::idle() const { return core_->idle(); }
 const LogStats& Log::stats() const { return core_->stats_; }
 const std::string& Log::dir() const { return core_->dir_; }
 
+std::vector<Log::OpenSegment> Log::open_segments() const {
+  std::vector<OpenSegment> open;
+  for (const auto& segment : core_->segments_) open.push_back({segment->number, segment->path, segment->reader});
+  if (const auto& next = core_->next_) open.push_back({next->number, next->path, next->reader});
+  return open;
+}
+
+bool Log::is_released(uint64_t segment_number) const {
+  return !core_->segments_.empty() && segment_number < core_->segments_.front()->number;
+}
+
 // --- taking over what recovery found -----------------------------------------------------------------------------
 
 Log::Core::Core(io::World& world, std::string dir, uint64_t log_id, const LogOptions& options)

@@ -130,6 +130,16 @@ class Log {
   const LogStats& stats() const;
   const std::string& dir() const;
 
+  // The segments in use, oldest first, and the preallocated one. A worker can check that they still exist. The log may
+  // meanwhile remove the oldest itself, so a missing segment counts only if is_released() is false afterwards.
+  struct OpenSegment {
+    uint64_t number = 0;
+    std::string path;
+    std::shared_ptr<const io::File> file;
+  };
+  std::vector<OpenSegment> open_segments() const;
+  bool is_released(uint64_t segment_number) const;
+
  private:
   class Core;  // outlives the Log until its last write has come back
   explicit Log(std::shared_ptr<Core> core);

@@ -22,7 +22,7 @@ struct LogSegment {
   uint64_t size_bytes = 0;
   uint64_t written_bytes = 0;        // end of the last batch
   std::unique_ptr<io::File> writer;  // null for segments of an earlier start
-  std::unique_ptr<io::File> reader;
+  std::shared_ptr<io::File> reader;
   uint64_t first_sequence = 0;  // of its first batch; 0 = none yet
   uint64_t live_batches = 0;    // batches that hold entries still needed
   uint64_t free_after = 0;      // once live_batches is 0: the batch that must be durable before it goes

@@ -113,6 +113,12 @@ class RealFile final : public File {
 
   void drop_cache() const override { posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
 
+  bool is_detached_from(const std::string& path) const override {
+    struct stat named, opened;
+    if (stat(path.c_str(), &named) != 0) return errno == ENOENT || errno == ENOTDIR;
+    return fstat(fd_.get(), &opened) == 0 && (named.st_dev != opened.st_dev || named.st_ino != opened.st_ino);
+  }
+
   Result<uint64_t> size() const override {
     struct stat info;
     if (fstat(fd_.get(), &info) != 0) return io_error("cannot stat " + path_, errno);
