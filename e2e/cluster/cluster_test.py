@@ -170,59 +170,6 @@ def test_leases_expire_and_are_revoked_after_a_failover(cluster):
     assert get(cluster, "long") == ""
 
 
-@pytest.mark.parametrize("recreate", [False, True], ids=["deleted", "recreated"])
-@pytest.mark.parametrize("method", ["election/campaign", "lock/lock"])
-def test_a_waiter_that_lost_its_key_does_not_become_the_owner(cluster, method, recreate):
-    def post(method, **body):
-        return cluster[0].call(method, body, timeout=TIMEOUT)
-
-    first, second = (post("lease/grant", TTL=3600)["ID"] for _ in range(2))
-    post(method, name=b64("name"), lease=first)
-    waiter = concurrent.futures.ThreadPoolExecutor(1).submit(post, method, name=b64("name"), lease=second)
-    key = f"name/{int(second):x}"
-    wait_for("the waiter's key", lambda: ctl(cluster, "get", key))
-    post("lease/revoke", ID=second)
-    if recreate:
-        ctl(cluster, "put", key, "again")
-    post("lease/revoke", ID=first)
-    with pytest.raises(CallError, match="session is expired"):
-        waiter.result()
-
-
-@pytest.mark.parametrize("method", ["election/campaign", "lock/lock"])
-def test_a_stopping_member_removes_its_waiters_before_they_fail(work, method):
-    cluster = Cluster(work).start()
-    stopping, other = cluster.leader(), cluster.followers()[0]
-    other.call(method, {"name": b64("name"), "lease": other.call("lease/grant", {"TTL": 3600})["ID"]})
-    other.call("lease/grant", {"ID": 1, "TTL": 3600})
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        waiter = pool.submit(stopping.call, method, {"name": b64("name"), "lease": 1}, timeout=TIMEOUT)
-        wait_for("the waiter's key", lambda: other.get("name/1") is not None)
-        pool.submit(stopping.stop)
-        with pytest.raises(CallError, match="server stopped"):
-            waiter.result()
-        assert other.get("name/1") is None
-
-
-def test_a_lagging_member_that_stops_does_not_release_a_lock(work):
-    cluster = Cluster(work).start()
-    leader, lagging = cluster.leader(), cluster.followers()[0]
-    first, second = ({"name": b64("name"), "lease": leader.call("lease/grant", {"ID": number, "TTL": 3600})["ID"]} for number in (1, 2))
-    leader.call("lock/lock", first)
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        pool.submit(lagging.call, "lock/lock", second, timeout=TIMEOUT)
-        wait_for("the waiter's watch", lambda: lagging.metrics()["etcd_debugging_mvcc_watcher_total"] == 1)
-        lagging.send_signal(signal.SIGSTOP)
-        for _ in range(8):  # The member then needs several reads to learn of the release.
-            leader.put("backlog", "v" * 1_000_000)
-        leader.call("lease/revoke", {"ID": 1})
-        leader.call("lock/lock", second)
-        lagging.send_signal(signal.SIGTERM)
-        lagging.send_signal(signal.SIGCONT)
-        lagging.wait()
-    assert leader.get("name/2") is not None
-
-
 def test_rollback_skips_locks_and_names_a_key_without_history(cluster):
     lease = ctl(cluster, "lease", "grant", "3600").split()[1]
     for line in (

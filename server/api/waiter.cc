@@ -9,9 +9,9 @@ namespace {
 
 constexpr int64_t kSessionTtlSeconds = 60;  // for a lease that the server grants, as in etcd
 
-mvcc::Compare created_at(std::string_view key, int64_t revision) {
+mvcc::Compare has_revision(std::string_view key, mvcc::CompareTarget target, int64_t revision) {
   mvcc::Compare c;
-  c.target = mvcc::CompareTarget::kCreate;
+  c.target = target;
   c.key = key;
   c.number = revision;
   return c;
@@ -66,7 +66,8 @@ void Waiter::acquire(net::CallRef call, Done done) {
   });
 }
 
-// Creates the key if it does not exist, and reads the current owner.
+// Writes the key, and reads the current owner. An existing key keeps its place in the queue. It is written again so that
+// an earlier call with the same lease can no longer delete it.
 void Waiter::enter() {
   key_ = prefix_ + lease_text(lease_);
   mvcc::RangeRequest mine, owner;
@@ -81,11 +82,11 @@ void Waiter::enter() {
   put.value = value_;
   put.lease = lease_;
   mvcc::TxnRequest txn;
-  txn.compares.push_back(created_at(key_, 0));
-  txn.success.push_back(mvcc::RequestOp{put});
-  txn.success.push_back(mvcc::RequestOp{owner});
-  txn.failure.push_back(mvcc::RequestOp{mine});
-  txn.failure.push_back(mvcc::RequestOp{owner});
+  txn.compares.push_back(has_revision(key_, mvcc::CompareTarget::kCreate, 0));
+  txn.success = {mvcc::RequestOp{put}, mvcc::RequestOp{owner}};
+  put.ignore_value = kind_ == Kind::kLock || entered_revision_ != 0;  // Only a new Campaign call changes the value.
+  if (put.ignore_value) put.value = {};
+  txn.failure = {mvcc::RequestOp{put}, mvcc::RequestOp{owner}, mvcc::RequestOp{mine}};
   service_.node().propose(caller_, txn,
                           [self = shared_from_this()](const Status& status, const mvcc::ApplyResult* result) {
                             if (!status.is_ok()) return self->finish(status, 0);
@@ -97,39 +98,17 @@ void Waiter::entered(const mvcc::ApplyResult& applied) {
   const auto& result = std::get<mvcc::TxnResult>(applied.reply);
   if (applied.response_omitted && !result.succeeded) return finish(node::err_too_many_requests(), 0);
   if (call_) note_revision(*call_, applied);
-  in_ = true;
-  create_revision_ = entered_revision_ = result.revision;
-  bool other_value = false;
-  if (!result.succeeded) {
-    const mvcc::KeyValue& mine = std::get<mvcc::RangeResult>(result.results[0].result).kvs.items.at(0);
-    create_revision_ = mine.create_revision;
-    other_value = mine.value != value_;
-  }
-  if (over_) return leave();                                // canceled while the write was in flight
-  if (applied.response_omitted) return wait_for_earlier();  // an empty list does not mean that there is no owner
-  const auto& owner = std::get<mvcc::RangeResult>(result.results[1].result).kvs.items;
-  if (kind_ == Kind::kElection && other_value) return proclaim();
-  if (owner.empty() || owner[0].create_revision == create_revision_) return finish(Status(), entered_revision_);
-  wait_for_earlier();
-}
-
-// Updates the key, which already existed with a different value.
-void Waiter::proclaim() {
-  mvcc::TxnRequest txn;
-  txn.compares.push_back(created_at(key_, create_revision_));
-  mvcc::PutRequest put;
-  put.key = key_;
-  put.value = value_;
-  put.lease = lease_;
-  txn.success.push_back(mvcc::RequestOp{put});
-  service_.node().propose(caller_, txn,
-                          [self = shared_from_this()](const Status& status, const mvcc::ApplyResult* result) {
-                            if (self->over_) return;
-                            if (status.is_ok() && std::get<mvcc::TxnResult>(result->reply).succeeded)
-                              return self->wait_for_earlier();
-                            self->leave();
-                            self->finish(status.is_ok() ? Status(Code::kUnknown, "election: not leader") : status, 0);
-                          });
+  const auto keys = [&](size_t i) -> const auto& {
+    return std::get<mvcc::RangeResult>(result.results[i].result).kvs.items;
+  };
+  entered_revision_ = result.revision;
+  // In etcd, the response to a repeated Campaign has the revision before the call changed the value.
+  header_revision_ = result.revision - (kind_ == Kind::kElection && !result.succeeded ? 1 : 0);
+  create_revision_ = result.succeeded ? result.revision : keys(2).at(0).create_revision;
+  const bool is_owner = !keys(1).empty() && keys(1)[0].create_revision == create_revision_;
+  may_delete_ = result.succeeded || !is_owner;
+  if (over_) return leave();  // canceled while the write was in flight
+  is_owner ? finish(Status(), header_revision_) : wait_for_earlier();
 }
 
 void Waiter::wait_for_earlier() {
@@ -148,15 +127,14 @@ void Waiter::wait_for_earlier() {
                                     return self->finish(status, 0);
                                   }
                                   if (!result->kvs.items.empty())
-                                    return self->watch(result->kvs.items[0], result->revision);
+                                    return self->watch(std::string(result->kvs.items[0].key), result->revision);
                                   self->check_still_there();
                                 });
 }
 
-void Waiter::watch(const mvcc::KeyValue& earlier, int64_t revision) {
-  watched_ = earlier.key;
-  watched_create_revision_ = earlier.create_revision;
-  if (!may_wait_) return leave_unless_owner();
+void Waiter::watch(std::string key, int64_t revision) {
+  if (!may_wait_) return leave_and_fail();
+  watched_ = std::move(key);
   self_ = shared_from_this();
   stream_ = service_.node().watches().open(this);
   mvcc::WatchCreateRequest create;
@@ -206,37 +184,27 @@ void Waiter::check_still_there() {
                                     const std::string recipe = is_lock ? "mutex" : "election";
                                     return self->finish({Code::kUnknown, recipe + ": session is expired"}, 0);
                                   }
-                                  self->finish(Status(), is_lock ? result->revision : self->entered_revision_);
+                                  // Another call has written the key since, and could still delete it.
+                                  if (found[0].mod_revision != self->entered_revision_) return self->enter();
+                                  self->finish(Status(), is_lock ? result->revision : self->header_revision_);
                                 });
 }
 
-mvcc::TxnRequest Waiter::deletion() const {
+void Waiter::leave(std::function<void()> done) {
+  if (keeps_key_ || !std::exchange(may_delete_, false)) return done();
   mvcc::TxnRequest txn;
-  txn.compares.push_back(created_at(key_, create_revision_));
+  txn.compares.push_back(has_revision(key_, mvcc::CompareTarget::kMod, entered_revision_));
   mvcc::DeleteRangeRequest gone;
   gone.key = key_;
   txn.success.push_back(mvcc::RequestOp{gone});
-  return txn;
+  service_.node().propose(
+      caller_, txn,
+      [self = shared_from_this(), done = std::move(done)](const Status&, const mvcc::ApplyResult*) { done(); });
 }
 
-void Waiter::leave() {
-  if (keeps_key_ || !std::exchange(in_, false)) return;
-  service_.node().propose(caller_, deletion(), [self = shared_from_this()](const Status&, const mvcc::ApplyResult*) {});
-}
-
-// The key is deleted only while an earlier one exists. This member may lag, and the client may already have got the lock
-// with the same key through another member. The error follows the deletion, so that a retry creates a new key.
-void Waiter::leave_unless_owner() {
-  keeps_key_ = true;
-  mvcc::TxnRequest txn = deletion();
-  txn.compares.front() = created_at(watched_, watched_create_revision_);
-  service_.node().propose(caller_, txn,
-                          [self = shared_from_this()](const Status& status, const mvcc::ApplyResult* result) {
-                            if (self->over_) return;
-                            if (status.is_ok() && !std::get<mvcc::TxnResult>(result->reply).succeeded)
-                              return self->wait_for_earlier();
-                            self->finish(node::err_stopped(), 0);
-                          });
+// The error follows the deletion, so that the member does not exit before it has removed the key.
+void Waiter::leave_and_fail() {
+  leave([this] { finish(node::err_stopped(), 0); });
 }
 
 void Waiter::stop_waiting() {
@@ -244,7 +212,7 @@ void Waiter::stop_waiting() {
   if (stream_ == 0) return;  // The current step either ends the call or reaches watch().
   service_.node().watches().close(std::exchange(stream_, 0));
   const std::shared_ptr<Waiter> self = std::move(self_);
-  leave_unless_owner();
+  leave_and_fail();
 }
 
 void Waiter::abandon() {

@@ -2,6 +2,11 @@
 // "<prefix><lease in hex>" lives as long as its lease; the one with the lowest creation revision owns. The steps are
 // those of etcd's client library (clientv3/concurrency), so that its locks and ours exclude each other.
 //
+// Calls with the same lease share one key, and a member that hung may process a call or its cancellation after a retry
+// has succeeded elsewhere. Two rules keep it from releasing that lock:
+// - A call succeeds, or deletes the key, only if it was the last to write the key.
+// - A call that finds an existing key in first place never deletes it.
+//
 // All steps are made in the name of the caller who asked. Threads: the loop's. A waiter keeps itself alive while a step
 // is under way; abandon() ends it.
 #pragma once
@@ -41,14 +46,12 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
  private:
   void enter();
   void entered(const mvcc::ApplyResult& applied);
-  void proclaim();
   void wait_for_earlier();
-  void watch(const mvcc::KeyValue& earlier, int64_t revision);
+  void watch(std::string key, int64_t revision);
   void watch_over();
   void check_still_there();
-  mvcc::TxnRequest deletion() const;
-  void leave();  // deletes the key
-  void leave_unless_owner();
+  void leave(std::function<void()> done = [] {});  // deletes the key, unless another call may own it
+  void leave_and_fail();
   void finish(const Status& status, int64_t revision);
 
   const Service& service_;
@@ -60,11 +63,11 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   std::string key_;
   std::string value_;
   std::string watched_;
-  int64_t watched_create_revision_ = 0;
   int64_t lease_;
   int64_t create_revision_ = 0;
-  int64_t entered_revision_ = 0;
-  bool in_ = false;  // the key was written
+  int64_t entered_revision_ = 0;  // of this call's last write of the key
+  int64_t header_revision_ = 0;
+  bool may_delete_ = false;
   bool over_ = false;
   bool keeps_key_ = false;
   bool may_wait_ = true;

@@ -180,7 +180,7 @@ test_upgrade() {
 }
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
-cluster_jobs() { pytest_job cluster e2e/cluster/{audit,cluster,compression,http_access,io_threads,limits}_test.py "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster/{audit,cluster,compression,http_access,io_threads,limits,lock}_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
 heavy_jobs() {

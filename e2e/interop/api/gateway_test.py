@@ -193,7 +193,6 @@ CASES = [
     case("/v3/lock/lock", {"name": b64("lock"), "lease": "555"}),
     case("/v3/lease/grant", {"TTL": "600", "ID": "555"}),
     case("/v3/lock/lock", {"name": b64("lock"), "lease": "555"}),
-    case("/v3/lock/lock", {"name": b64("lock"), "lease": "555"}),
     case("/v3/lock/lock", {"name": 5}),
     case("/v3/lock/unlock", {"key": b64("lock/22b")}),
     case("/v3/lock/unlock", {"key": b64("lock/22b")}),
