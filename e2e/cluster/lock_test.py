@@ -73,6 +73,31 @@ def test_a_late_call_does_not_release_the_lock_of_a_retry(members, method):
 
 
 @both_methods
+def test_a_late_call_does_not_remove_a_waiting_retry(members, method):
+    leader, hung = members
+    leader.call(method, request(1))
+    pause(hung, leader)
+    start_call(hung, method, 2).close()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        retry = pool.submit(leader.call, method, request(2), timeout=TIMEOUT)
+        wait_for_waiters(leader, 1)
+        resume(hung)
+        leader.call("lease/revoke", {"ID": 1})
+        retry.result()
+    assert leader.get("name/2") is not None
+
+
+def test_a_late_campaign_does_not_revert_a_proclaimed_value(members):
+    leader, hung = members
+    pause(hung, leader)
+    start_call(hung, "election/campaign", 1).close()
+    elected = leader.call("election/campaign", request(1))["leader"]
+    leader.call("election/proclaim", {"leader": elected, "value": b64("new")})
+    resume(hung)
+    assert leader.get("name/1") == "new"
+
+
+@both_methods
 def test_a_canceled_duplicate_does_not_release_the_lock(members, method):
     leader, hung = members
     leader.call(method, request(1))

@@ -56,19 +56,18 @@ void Waiter::acquire(net::CallRef call, Done done) {
   auto self = shared_from_this();
   if (lease_ != 0) {
     service_.node().lessor().keep_alive(lease_, [](const Status&, int64_t) {});
-    return enter();
+    return enter(IfExists::kRead);
   }
   service_.node().lessor().grant(0, kSessionTtlSeconds, [self](const Status& status, const mvcc::ApplyResult* result) {
     if (self->over_) return;
     if (!status.is_ok()) return self->finish(status, 0);
     self->lease_ = std::get<mvcc::LeaseGrantResult>(result->reply).id;
-    self->enter();
+    self->enter(IfExists::kRead);
   });
 }
 
-// Writes the key, and reads the current owner. An existing key keeps its place in the queue. It is written again so that
-// an earlier call with the same lease can no longer delete it.
-void Waiter::enter() {
+// Creates the key if it does not exist, and reads the current owner. An existing key keeps its place in the queue.
+void Waiter::enter(IfExists if_exists) {
   key_ = prefix_ + lease_text(lease_);
   mvcc::RangeRequest mine, owner;
   mine.key = key_;
@@ -84,29 +83,35 @@ void Waiter::enter() {
   mvcc::TxnRequest txn;
   txn.compares.push_back(has_revision(key_, mvcc::CompareTarget::kCreate, 0));
   txn.success = {mvcc::RequestOp{put}, mvcc::RequestOp{owner}};
-  put.ignore_value = kind_ == Kind::kLock || entered_revision_ != 0;  // Only a new Campaign call changes the value.
+  txn.failure = {mvcc::RequestOp{mine}, mvcc::RequestOp{owner}};
+  put.ignore_value = if_exists == IfExists::kRewrite;
   if (put.ignore_value) put.value = {};
-  txn.failure = {mvcc::RequestOp{put}, mvcc::RequestOp{owner}, mvcc::RequestOp{mine}};
-  service_.node().propose(caller_, txn,
-                          [self = shared_from_this()](const Status& status, const mvcc::ApplyResult* result) {
-                            if (!status.is_ok()) return self->finish(status, 0);
-                            self->entered(*result);
-                          });
+  if (if_exists != IfExists::kRead) txn.failure.push_back(mvcc::RequestOp{put});
+  service_.node().propose(
+      caller_, txn, [self = shared_from_this(), if_exists](const Status& status, const mvcc::ApplyResult* result) {
+        if (!status.is_ok()) return self->finish(status, 0);
+        self->entered(*result, if_exists);
+      });
 }
 
-void Waiter::entered(const mvcc::ApplyResult& applied) {
+void Waiter::entered(const mvcc::ApplyResult& applied, IfExists if_exists) {
   const auto& result = std::get<mvcc::TxnResult>(applied.reply);
-  if (applied.response_omitted && !result.succeeded) return finish(node::err_too_many_requests(), 0);
+  const bool created = result.succeeded;
+  if (created || if_exists == IfExists::kRead) header_revision_ = result.revision;
+  // An existing key is written in a second step, so that a call which arrives with its cancellation changes nothing.
+  if (!created && if_exists == IfExists::kRead) {
+    if (!over_) enter(kind_ == Kind::kLock ? IfExists::kRewrite : IfExists::kSetValue);
+    return;
+  }
+  if (applied.response_omitted && !created) return finish(node::err_too_many_requests(), 0);
   if (call_) note_revision(*call_, applied);
-  const auto keys = [&](size_t i) -> const auto& {
-    return std::get<mvcc::RangeResult>(result.results[i].result).kvs.items;
-  };
-  entered_revision_ = result.revision;
-  // In etcd, the response to a repeated Campaign has the revision before the call changed the value.
-  header_revision_ = result.revision - (kind_ == Kind::kElection && !result.succeeded ? 1 : 0);
-  create_revision_ = result.succeeded ? result.revision : keys(2).at(0).create_revision;
-  const bool is_owner = !keys(1).empty() && keys(1)[0].create_revision == create_revision_;
-  may_delete_ = result.succeeded || !is_owner;
+  written_revision_ = result.revision;
+  create_revision_ =
+      created ? result.revision : std::get<mvcc::RangeResult>(result.results[0].result).kvs.items.at(0).create_revision;
+  // If the response was omitted, an empty list does not mean that there is no owner.
+  const auto& owner = std::get<mvcc::RangeResult>(result.results[1].result).kvs.items;
+  const bool is_owner = !owner.empty() && owner[0].create_revision == create_revision_;
+  may_delete_ = created || !is_owner;
   if (over_) return leave();  // canceled while the write was in flight
   is_owner ? finish(Status(), header_revision_) : wait_for_earlier();
 }
@@ -185,7 +190,8 @@ void Waiter::check_still_there() {
                                     return self->finish({Code::kUnknown, recipe + ": session is expired"}, 0);
                                   }
                                   // Another call has written the key since, and could still delete it.
-                                  if (found[0].mod_revision != self->entered_revision_) return self->enter();
+                                  if (found[0].mod_revision != self->written_revision_)
+                                    return self->enter(IfExists::kRewrite);
                                   self->finish(Status(), is_lock ? result->revision : self->header_revision_);
                                 });
 }
@@ -193,7 +199,7 @@ void Waiter::check_still_there() {
 void Waiter::leave(std::function<void()> done) {
   if (keeps_key_ || !std::exchange(may_delete_, false)) return done();
   mvcc::TxnRequest txn;
-  txn.compares.push_back(has_revision(key_, mvcc::CompareTarget::kMod, entered_revision_));
+  txn.compares.push_back(has_revision(key_, mvcc::CompareTarget::kMod, written_revision_));
   mvcc::DeleteRangeRequest gone;
   gone.key = key_;
   txn.success.push_back(mvcc::RequestOp{gone});

@@ -44,8 +44,10 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   void on_role_changed() override { watch_over(); }  // The next read fails unless the cluster is a primary.
 
  private:
-  void enter();
-  void entered(const mvcc::ApplyResult& applied);
+  enum class IfExists : uint8_t { kRead, kRewrite, kSetValue };
+
+  void enter(IfExists if_exists);
+  void entered(const mvcc::ApplyResult& applied, IfExists if_exists);
   void wait_for_earlier();
   void watch(std::string key, int64_t revision);
   void watch_over();
@@ -65,7 +67,7 @@ class Waiter final : public std::enable_shared_from_this<Waiter>, public node::W
   std::string watched_;
   int64_t lease_;
   int64_t create_revision_ = 0;
-  int64_t entered_revision_ = 0;  // of this call's last write of the key
+  int64_t written_revision_ = 0;  // of this call's last write of the key
   int64_t header_revision_ = 0;
   bool may_delete_ = false;
   bool over_ = false;
