@@ -284,6 +284,22 @@ def test_a_member_exits_when_one_wal_segment_is_gone(work):
     assert len(untouched) >= 3 and members[-1].get("key") == "newer"
 
 
+def test_deleted_data_files_are_repaired_or_reported(work):
+    single, follower = Member(work, "single").start(), Cluster(work).start().followers()[0]
+    for member in single, follower:
+        member.put("key", "value")
+        member.stop()  # This writes a data file.
+        member.start()
+        run("rm", *member.data.glob("seg-*"))
+    follower.wait_for_log("repaired a damaged file")
+    follower.stop()
+    assert follower.start().get("key") == "value"
+
+    wait_for("the report of the damage", lambda: single.metrics()["fairlead_damaged_files"] > 0)
+    ctl(single, "snapshot", "save", work / "rescued.db")
+    assert json.loads(ctl(single, "snapshot", "status", work / "rescued.db", "-w", "json"))["totalKey"] >= 1
+
+
 @pytest.mark.parametrize("piece_bytes", [1, 7, 1000])
 def test_http_lines_may_end_without_a_carriage_return(member, piece_bytes):
     body = json.dumps({"key": b64("key"), "value": b64("value")}, indent=1)

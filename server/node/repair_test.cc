@@ -108,8 +108,7 @@ TEST_F(RepairTest, TheScrubberFindsDamageInUnreadData) {
   EXPECT_EQ(unreadable(m), 0);
 }
 
-TEST_F(RepairTest, TheScrubberFindsASegmentThatWasDeleted) {
-  adjust = [](Config& c) { c.scrubber.interval = 5 * kSecond; };
+TEST_F(RepairTest, ADeletedSegmentIsRepaired) {
   make(3);
   size_t m = cluster->wait_for_leader();
   cluster->in_turn(m, [&](Node& n) {

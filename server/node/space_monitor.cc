@@ -8,6 +8,7 @@
 #include "base/planted.h"
 #include "base/text.h"
 #include "server/storage/ballast.h"
+#include "server/storage/missing_files.h"
 
 namespace fairlead::node {
 namespace {
@@ -25,15 +26,18 @@ struct Measurement {
   Status status;
 };
 
-// Writes to an open file succeed after it has been deleted, but the next start would not find them.
+// Writes to an open file succeed after it has been deleted, but the next start would not find them. The loss of the
+// manifest or of a WAL segment is fatal. A data file counts as damaged, and is repaired from another member.
 class DeletedFileCheck {
  public:
   explicit DeletedFileCheck(const Replica& replica)
-      : manifest_(replica.config.data_dir + "/manifest"), segments_(replica.log->open_segments()) {}
+      : dir_(replica.config.data_dir), data_files_(replica.store->pin()), segments_(replica.log->open_segments()) {}
 
   // Runs on a worker, which also closes a segment that the log has removed meanwhile.
   void run(io::Disk& disk) {
-    has_manifest_ = disk.exists(manifest_);
+    has_manifest_ = disk.exists(dir_ + "/manifest");
+    if (has_manifest_) storage::report_missing_files(disk, dir_, *data_files_);
+    data_files_.reset();
     std::erase_if(segments_, [](const auto& segment) { return !segment.file->is_detached_from(segment.path); });
     for (storage::Log::OpenSegment& segment : segments_) segment.file.reset();
   }
@@ -41,7 +45,7 @@ class DeletedFileCheck {
   bool has_manifest() const { return has_manifest_; }
 
   Status result(const storage::Log& log) const {
-    if (!has_manifest_) return missing(manifest_);
+    if (!has_manifest_) return missing(dir_ + "/manifest");
     for (const storage::Log::OpenSegment& segment : segments_)
       if (!log.is_released(segment.number)) return missing("the WAL segment " + segment.path);
     return {};
@@ -53,7 +57,8 @@ class DeletedFileCheck {
                                "put it back, replace the member, or restore a backup");
   }
 
-  const std::string manifest_;
+  const std::string dir_;
+  storage::Pin data_files_;
   std::vector<storage::Log::OpenSegment> segments_;  // after run(), only the missing ones
   bool has_manifest_ = false;
 };

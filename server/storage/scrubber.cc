@@ -14,11 +14,6 @@ struct Scrubber::File {
   Status read_piece(io::Disk& disk, const std::string& dir, const SegmentList& list, uint64_t bytes) {
     for (const SegmentList::Segment& segment : list.segments) {
       if (segment.info.number != number) continue;
-      // An open descriptor still works after the file is deleted, but the next start would fail.
-      if (const std::string path = dir + "/" + segment_file_name(number); !disk.exists(path)) {
-        segment.reader->damages()->report(path, 0, "the file is missing");
-        return data_loss("the file is missing");
-      }
       if (progress.offset == 0) segment.reader->drop_cache();
       return segment.reader->verify_piece(progress, bytes);
     }
