@@ -140,9 +140,7 @@ struct Transport::Pending final : ChannelHandler {
 };
 
 Transport::Transport(io::World& world, MemberId self, TransportCallbacks callbacks)
-    : world_(world), self_(self), callbacks_(std::move(callbacks)) {
-  ping();
-}
+    : world_(world), self_(self), callbacks_(std::move(callbacks)) {}
 
 Transport::~Transport() {
   *alive_ = false;
@@ -161,6 +159,7 @@ void Transport::set_peer(MemberId id, std::vector<std::string> addresses) {
   peer->addresses = std::move(addresses);
   peer->next_address = 0;
   peer->alone_since = world_.loop->now();
+  if (ping_timer_ == 0) ping();
   if (fresh && self_ < id) dial(*peer);
 }
 
@@ -213,6 +212,7 @@ void Transport::adopt(std::unique_ptr<Channel> channel, MemberId from, bool remo
       std::ranges::count_if(peers_, [](const auto& p) { return p.second->remote; }) < ptrdiff_t{kRemotesMax}) {
     it = peers_.emplace(from, std::make_unique<Peer>(*this, from)).first;
     it->second->remote = true;
+    if (ping_timer_ == 0) ping();
   }
   // It may have been added or removed since its hello was checked.
   if (it == peers_.end() || it->second->remote != remote) return bury(std::move(channel));
@@ -299,7 +299,10 @@ std::unique_ptr<Channel> Transport::dial_snapshot(MemberId to, ChannelHandler* h
   return std::make_unique<Channel>(*world_.loop, world_.net->connect(address), true, std::string(), handler);
 }
 
+// The timer runs only while there are peers, because wakeups are most of an idle member's CPU time.
 void Transport::ping() {
+  ping_timer_ = 0;
+  if (peers_.empty()) return;
   std::string now;
   put_fixed(now, static_cast<int64_t>(world_.loop->now()));
   std::vector<Channel*> silent;
