@@ -114,7 +114,10 @@ def cost_rows(work: Path, args: argparse.Namespace) -> list[Row]:
 
     with running(work, harness.programs.FAIRLEAD) as member:
         load(member, "fill", "--keys", 1_000_000)
-        restarts = [restart_seconds(member, quotas) / restart_seconds(member) for _ in range(args.rounds)]
+        restart_seconds(member)  # The first restart also has to wait for the fill's files to be written back.
+        os.sync()
+        # A restart is so short that one disturbance can double it, so it gets more rounds.
+        restarts = [restart_seconds(member, quotas) / restart_seconds(member) for _ in range(4 * args.rounds)]
     relative = {name: [value / plain for value, plain in zip(values, cpu["plain"], strict=True)] for name, values in cpu.items()}
     return [
         ("CPU on the Kubernetes mix with 100 quotas, as a ratio", relative["quotas"], 1.03),
