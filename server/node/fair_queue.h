@@ -20,6 +20,9 @@ class FairQueue {
  public:
   enum class Place : uint8_t { kLast, kFirst };  // among the items of the same connection
 
+  // A turn lasts until the cost of its items has reached `quantum`, and has at least one item.
+  explicit FairQueue(size_t quantum = 0) : quantum_(quantum) {}
+
   void push(const ClientId& client, size_t cost, Item item, Place place = Place::kLast) {
     Group* group = &root_;
     for (const uint64_t id : client) {
@@ -73,23 +76,28 @@ class FairQueue {
     std::map<uint64_t, Group> members;
     std::multimap<uint64_t, typename std::map<uint64_t, Group>::iterator> turns;  // keyed by their `clock` value
     uint64_t clock = 0;
+    size_t turn_cost = 0;      // of the items that this group has had in its current turn
     std::list<Entry> entries;  // Only a connection has entries.
     bool empty() const { return turns.empty() && entries.empty(); }
   };
 
-  static Entry pop_from(Group& group) {
+  Entry pop_from(Group& group) {
     if (group.turns.empty()) {
       Entry entry = std::move(group.entries.front());
       group.entries.pop_front();
       return entry;
     }
-    auto turn = group.turns.extract(group.turns.begin());
-    group.clock = turn.key();
-    Entry entry = pop_from(turn.mapped()->second);
-    if (turn.mapped()->second.empty()) {
-      group.members.erase(turn.mapped());
-    } else {
-      turn.key() += entry.cost;
+    const auto first = group.turns.begin();
+    Group& member = first->second->second;
+    group.clock = first->first;
+    Entry entry = pop_from(member);
+    member.turn_cost += entry.cost;
+    if (member.empty()) {
+      group.members.erase(first->second);
+      group.turns.erase(first);
+    } else if (member.turn_cost >= quantum_) {
+      auto turn = group.turns.extract(first);
+      turn.key() += std::exchange(member.turn_cost, 0);
       group.turns.insert(std::move(turn));
     }
     return entry;
@@ -110,6 +118,7 @@ class FairQueue {
     });
   }
 
+  size_t quantum_;
   Group root_;
   size_t size_ = 0;
 };

@@ -37,6 +37,14 @@ TEST(FairQueue, SharesByCostAndKeepsAConnectionsOrder) {
   EXPECT_EQ(drain(queue), "abAcdBefg");
 }
 
+TEST(FairQueue, ATurnLastsForTheQuantumAndSharesStayEqual) {
+  FairQueue<char> queue(30);
+  for (int i = 0; i < 7; ++i) queue.push({0, 0, 1}, 10, 'a');
+  for (int i = 0; i < 2; ++i) queue.push({0, 0, 2}, 60, 'B');
+  for (int i = 0; i < 7; ++i) queue.push({0, 0, 3}, 10, 'c');
+  EXPECT_EQ(drain(queue), "aaacccaaacccBacB");
+}
+
 TEST(FairQueue, NewConnectionsDoNotStarveAnOldOne) {
   FairQueue<char> queue;
   queue.push({0, 0, 0}, 100, 'A');

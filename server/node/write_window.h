@@ -20,6 +20,7 @@ namespace fairlead::node {
 
 constexpr size_t kWriteOverheadBytes = 2048;  // A request takes about as much time as this much data.
 constexpr size_t kWriteWindowMin = 256 << 10;
+constexpr size_t kWriteTurnBytes = 64 << 10;  // A batch then has responses for only a few connections.
 constexpr size_t kWaitingWritesMax = 100'000;
 
 class WriteWindow {
@@ -63,7 +64,7 @@ class WriteWindow {
 
   io::Loop& loop_;
   const io::Nanos wait_max_;
-  FairQueue<Waiter> waiting_;
+  FairQueue<Waiter> waiting_{kWriteTurnBytes};
   size_t waiting_bytes_ = 0;
   size_t waiting_bytes_max_ = SIZE_MAX;
   bool resume_scheduled_ = false;
