@@ -4,6 +4,7 @@
 #include <google/protobuf/dynamic_message.h>
 #include <google/protobuf/io/coded_stream.h>
 
+#include <algorithm>
 #include <deque>
 #include <unordered_map>
 
@@ -80,6 +81,27 @@ const std::unordered_map<std::string_view, std::string_view>& methods() {
   return table;
 }
 
+struct Method {
+  const MethodDescriptor* descriptor = nullptr;
+  std::string route;  // the path of its gRPC calls
+};
+
+Method find_method(std::string_view name) {
+  const MethodDescriptor* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(std::string(name));
+  CHECK(method, "gateway path has no matching gRPC method");
+  return {method, "/" + std::string(method->service()->full_name()) + "/" + std::string(method->name())};
+}
+
+// Returns null if the gateway does not have the path. Each method is looked up once, at its first use.
+const Method* method_of(std::string_view path) {
+  constexpr std::string_view kBeta = "/v3beta/";
+  thread_local std::unordered_map<std::string_view, Method> used;
+  if (const auto known = used.find(path); known != used.end()) return &known->second;
+  if (path.starts_with(kBeta)) return method_of("/v3/" + std::string(path.substr(kBeta.size())));
+  const auto entry = methods().find(path);
+  return entry == methods().end() ? nullptr : &used.emplace(entry->first, find_method(entry->second)).first->second;
+}
+
 int http_status(Code code) {
   switch (static_cast<int>(code)) {
     case 0:
@@ -119,7 +141,10 @@ std::string error_json(const Status& status, const GatewayOptions& options) {
 }
 
 std::unique_ptr<Message> new_message(const google::protobuf::Descriptor* type) {
-  return std::unique_ptr<Message>(google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
+  thread_local std::unordered_map<const google::protobuf::Descriptor*, const Message*> prototypes;  // The factory takes a lock.
+  const Message*& prototype = prototypes[type];
+  if (!prototype) prototype = google::protobuf::MessageFactory::generated_factory()->GetPrototype(type);
+  return std::unique_ptr<Message>(prototype->New());
 }
 
 // A call whose client speaks JSON. Keeps itself alive until it is over.
@@ -127,7 +152,7 @@ class GatewayCall final : public net::ServerCall {
  public:
   // `lines`: the reply, where it is one; its messages are the input then, and not the request's body.
   GatewayCall(const io::World& world, const MethodDescriptor& method, net::Router& router, net::Router::Route& route,
-              const GatewayOptions& options, net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines)
+              const GatewayOptions& options, net::HttpRequest&& request, net::HttpReplyPtr reply, LineReply* lines)
       : loop_(*world.loop),
         method_(method),
         router_(router),
@@ -165,8 +190,13 @@ class GatewayCall final : public net::ServerCall {
   // --- ServerCall
   std::string_view path() const override { return route_.path; }
   std::string_view metadata(std::string_view name) const override {
-    const std::string_view value = request_.header("grpc-metadata-" + std::string(name));
-    return value.empty() && (name == "authorization" || name == "token") ? request_.header("authorization") : value;
+    constexpr std::string_view kPrefix = "grpc-metadata-";
+    const auto found = std::ranges::find_if(request_.headers, [&](const auto& header) {
+      return header.first.size() == kPrefix.size() + name.size() && header.first.starts_with(kPrefix) &&
+             header.first.ends_with(name);
+    });
+    if (found != request_.headers.end() && !found->second.empty()) return found->second;
+    return name == "authorization" || name == "token" ? request_.header("authorization") : std::string_view();
   }
   std::string_view peer_address() const override { return request_.peer_address; }
   std::string_view peer_common_name() const override {
@@ -437,58 +467,47 @@ class GatewayCall final : public net::ServerCall {
   bool out_of_memory_ = false;
 };
 
-}  // namespace
-
-void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
-                  net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines) {
+void serve(const io::World& world, net::Router& router, const GatewayOptions& options, const Method* method,
+           net::HttpRequest&& request, net::HttpReplyPtr reply, LineReply* lines) {
   auto refuse = [&](const Status& status) {
     net::HttpResponse response = net::HttpResponse::json(http_status(status.code()), error_json(status, options));
     reply->send(std::move(response));
   };
-  if (name.empty()) return refuse({Code::kNotFound, "Not Found"});
+  if (!method) return refuse({Code::kNotFound, "Not Found"});
   if (request.method != "POST") return refuse({Code::kUnimplemented, "Method Not Allowed"});
-  const MethodDescriptor* method =
-      google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(std::string(name));
-  CHECK(method, "gateway path has no matching gRPC method");
-  net::Router::Route* route =
-      router.find("/" + std::string(method->service()->full_name()) + "/" + std::string(method->name()));
+  const MethodDescriptor& descriptor = *method->descriptor;
+  net::Router::Route* route = router.find(method->route);
   if (!route)
-    return refuse({Code::kUnimplemented, "unknown method " + std::string(method->name()) + " for service " +
-                                             std::string(method->service()->full_name())});
-  auto* call = new GatewayCall(world, *method, router, *route, options, std::move(request), std::move(reply), lines);
+    return refuse({Code::kUnimplemented, "unknown method " + std::string(descriptor.name()) + " for service " +
+                                             std::string(descriptor.service()->full_name())});
+  auto* call = new GatewayCall(world, descriptor, router, *route, options, std::move(request), std::move(reply), lines);
   call->run();
-}
-
-namespace {
-
-std::string_view method_of(std::string path) {
-  if (path.starts_with("/v3beta/")) path.erase(3, 4);
-  auto it = methods().find(path);
-  return it == methods().end() ? "" : it->second;
-}
-
-void serve(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
-           net::HttpReplyPtr reply, LineReply* lines) {
-  const std::string_view method = method_of(request.path);
-  serve_method(world, router, options, method, std::move(request), std::move(reply), lines);
 }
 
 }  // namespace
 
+void serve_method(const io::World& world, net::Router& router, const GatewayOptions& options, std::string_view name,
+                  net::HttpRequest request, net::HttpReplyPtr reply, LineReply* lines) {
+  const Method method = name.empty() ? Method() : find_method(name);
+  serve(world, router, options, name.empty() ? nullptr : &method, std::move(request), std::move(reply), lines);
+}
+
 bool is_duplex(std::string_view path) {
-  const std::string_view method = method_of(std::string(path));
-  return method == "etcdserverpb.Watch.Watch" || method == "etcdserverpb.Lease.LeaseKeepAlive";
+  const Method* method = method_of(path);
+  return method && method->descriptor->client_streaming();
 }
 
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    net::HttpReplyPtr reply) {
-  serve(world, router, options, std::move(request), std::move(reply), nullptr);
+  const Method* method = method_of(request.path);
+  serve(world, router, options, method, std::move(request), std::move(reply), nullptr);
 }
 
 void serve_gateway(const io::World& world, net::Router& router, const GatewayOptions& options, net::HttpRequest request,
                    std::unique_ptr<LineReply> reply) {
+  const Method* method = method_of(request.path);
   LineReply* lines = reply.get();
-  serve(world, router, options, std::move(request), std::move(reply), lines);
+  serve(world, router, options, method, std::move(request), std::move(reply), lines);
 }
 
 }  // namespace fairlead::gateway
