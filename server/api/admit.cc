@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/text.h"
 #include "server/api/waiter.h"
+#include "server/io/periodic.h"
 
 namespace fairlead::api {
 namespace {
@@ -132,7 +133,7 @@ void Admission::end_endless_calls() {
 }
 
 void Admission::schedule_check() {
-  timer_ = world_.loop->add_timer(world_.loop->now() + node_.config().election_timeout, [this] {
+  timer_ = world_.loop->add_timer(io::next_period(*world_.loop, node_.config().election_timeout), [this] {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
     checks_without_leader_ = node_.has_leader() ? 0 : checks_without_leader_ + 1;
     if (checks_without_leader_ >= kChecksWithoutLeaderMax)

@@ -220,7 +220,7 @@ void SpaceMonitor::measure() {
     for (const auto& done : std::exchange(after_measurement_, {})) done();
     const bool soon = free_space_.low() || free_space_.tight(disk_usage());
     const io::Nanos interval = replica_.config.space_look_interval;
-    measure_timer_ = replica_.after(soon ? std::min(kMeasureSoon, interval) : interval, [this] {
+    measure_timer_ = replica_.after_about(soon ? std::min(kMeasureSoon, interval) : interval, [this] {
       measure_timer_ = 0;
       measure();
     });

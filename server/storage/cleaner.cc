@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/io/periodic.h"
 #include "server/storage/clean_job.h"
 
 namespace fairlead::storage {
@@ -96,7 +97,7 @@ void Cleaner::look() {
   if (world_.loop->now() < retry_at_) return look_later(options_.look_interval);
   if (!begin()) {
     end_round();
-    return look_later(options_.look_interval);
+    return look_later(io::next_period(*world_.loop, options_.look_interval) - world_.loop->now());
   }
   piece();
 }

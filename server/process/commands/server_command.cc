@@ -18,6 +18,7 @@
 #include "server/failpoints/failpoints.h"
 #include "server/identity/passwords.h"
 #include "server/io/memory.h"
+#include "server/io/periodic.h"
 #include "server/io/real/process_stats.h"
 #include "server/io/real/thread.h"
 #include "server/io/real/watchdog.h"
@@ -264,7 +265,7 @@ class ServerProcess {
   // Returns free memory to the system, except during heavy writes, which would allocate it again at once. Unmapping
   // takes milliseconds, so a worker does it.
   void trim_later() {
-    world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
+    world_->loop().add_timer(io::next_period(world_->loop(), kTrimInterval), [this] {
       free_cached_blocks();
       const uint64_t checkpoints = member_->node().stats().checkpoints;
       if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints)
