@@ -4,6 +4,7 @@
 
 #include "base/failpoint.h"
 #include "server/node/memory_check.h"
+#include "server/node/tick_interval.h"
 
 namespace fairlead::node {
 namespace {
@@ -197,9 +198,8 @@ void Node::divide_memory() {
   if (Status s = check_data_fits(config(), memory_.data()); !s.is_ok()) replica_->fatal(s);
 }
 
-// A leader without peers sends no heartbeats. It skips every other tick, because wakeups are most of its CPU when idle.
 void Node::schedule_tick() {
-  const io::Nanos skipped = is_leader() && members().size() == 1 ? config().heartbeat_interval : 0;
+  const io::Nanos skipped = is_leader() ? leader_tick_interval(*replica_) - config().heartbeat_interval : 0;
   replica_->after(replica_->last_tick + skipped + config().heartbeat_interval - replica_->now(), [this, skipped] {
     replica_->last_tick += skipped;
     tick();

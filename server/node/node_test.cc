@@ -249,8 +249,8 @@ TEST(NodeTick, AnIdleLeaderWithoutPeersWakesLessOftenThanEachHeartbeat) {
   const uint64_t hook = loop.add_turn_hook([&turns] { ++turns; });
   cluster.run_for(100 * cluster.node(0).config().heartbeat_interval);
   loop.remove_turn_hook(hook);
-  EXPECT_GE(turns, 50U);
-  EXPECT_LE(turns, 80U);
+  EXPECT_GE(turns, 25U);
+  EXPECT_LE(turns, 50U);
   EXPECT_EQ(cluster.node(0).stats().heartbeats_late, 0U);
 }
 

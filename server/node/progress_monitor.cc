@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "server/node/tick_interval.h"
+
 namespace fairlead::node {
 
 void ProgressMonitor::Wait::update(uint64_t reached, uint64_t next_target, io::Nanos elapsed) {
@@ -15,9 +17,9 @@ void ProgressMonitor::Wait::update(uint64_t reached, uint64_t next_target, io::N
 }
 
 void ProgressMonitor::tick() {
-  // A single member skips every other tick.
   const io::Nanos now = replica_.now();
-  const io::Nanos elapsed = std::min(now - std::exchange(last_tick_, now), 2 * replica_.config.heartbeat_interval);
+  const io::Nanos elapsed_max = std::max(2 * replica_.config.heartbeat_interval, leader_tick_interval(replica_));
+  const io::Nanos elapsed = std::min(now - std::exchange(last_tick_, now), elapsed_max);
   const uint64_t commit = replica_.raft->commit().value, writes = log_writer_.completed();
   apply_.update(replica_.state().applied().value, commit, elapsed);
   log_write_.update(writes, writes + (log_writer_.pending() ? 1 : 0), elapsed);

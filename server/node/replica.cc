@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/node/tick_interval.h"
+
 namespace fairlead::node {
 
 // Falls back to --initial-cluster until the member has published its name. Returns "" if neither has a name.
@@ -18,8 +20,7 @@ std::string Replica::name_of(MemberId id) const {
 void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.guard(std::move(closure))); }
 
 io::TimerId Replica::after_about(io::Nanos delay, std::function<void()> closure) {
-  const int ticks_per_wakeup = state().members().size() == 1 ? 2 : 1;  // see Node::schedule_tick()
-  const io::Nanos past_tick = (now() + delay - last_tick) % (ticks_per_wakeup * config.heartbeat_interval);
+  const io::Nanos past_tick = (now() + delay - last_tick) % leader_tick_interval(*this);
   // Only a multiple of the tick keeps its period.
   const bool shares = delay % config.heartbeat_interval == 0 && past_tick <= delay / 4;
   return after(shares ? delay - past_tick : delay, std::move(closure));
