@@ -38,17 +38,18 @@ def running(work: Path, program: Path | str, *flags: object) -> Iterator[Member]
         yield member.start()
 
 
-def load_lines(member: Member, mode: str, *flags: object, nice: int = 0) -> list[dict[str, Any]]:
+def load_lines(member: Member, mode: str, *flags: object, background: bool = False) -> list[dict[str, Any]]:
     command = harness.programs.BIN / "fairlead-bench", mode, "--endpoints", member.endpoint, "--pids", member.pid, *flags
-    output = harness.run("taskset", "-c", CLIENT_CPU, "nice", "-n", nice, *command, timeout=900).stdout
+    policy = "--idle" if background else "--other"
+    output = harness.run("taskset", "-c", CLIENT_CPU, "chrt", policy, 0, *command, timeout=900).stdout
     lines = [json.loads(line) for line in output.splitlines()]
     if lines[-1].get("errors") or lines[-1].get("failure"):
         raise BenchError(f"{mode} had errors: {output}")
     return lines
 
 
-def load(member: Member, mode: str, *flags: object, nice: int = 0) -> dict[str, float]:
-    return load_lines(member, mode, *flags, nice=nice)[-1]
+def load(member: Member, mode: str, *flags: object, background: bool = False) -> dict[str, float]:
+    return load_lines(member, mode, *flags, background=background)[-1]
 
 
 def cpu_per_write(member: Member, seconds: float) -> float:
@@ -63,8 +64,9 @@ def beside_flood(member: Member, flood: Sequence[object], seconds: float) -> tup
     mode, *flags = flood
 
     def run_flood(length: float) -> float:
-        # The flood's generator must not delay the light caller's on their shared CPU.
-        return load(member, str(mode), *flags, "--warmup", 0.5, "--seconds", length, nice=19)["rate"]
+        # The flood's generator must not delay the light caller's on their shared CPU. With only a low priority, it could still
+        # finish its time slice first.
+        return load(member, str(mode), *flags, "--warmup", 0.5, "--seconds", length, background=True)["rate"]
 
     load(member, "fill", *KEYS)
     os.sync()  # Writing back the previous round would raise the latency alone, and with it the limit.
