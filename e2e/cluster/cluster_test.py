@@ -7,7 +7,6 @@ import http.client
 import json
 import secrets
 import shutil
-import signal
 import socket
 import ssl
 import threading
