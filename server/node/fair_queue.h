@@ -20,8 +20,9 @@ class FairQueue {
  public:
   enum class Place : uint8_t { kLast, kFirst };  // among the items of the same connection
 
+  FairQueue() = default;
   // A turn lasts until the cost of its items has reached `quantum`, and has at least one item.
-  explicit FairQueue(size_t quantum = 0) : quantum_(quantum) {}
+  explicit FairQueue(size_t quantum) : quantum_(quantum) {}
 
   void push(const ClientId& client, size_t cost, Item item, Place place = Place::kLast) {
     Group* group = &root_;
@@ -118,7 +119,7 @@ class FairQueue {
     });
   }
 
-  size_t quantum_;
+  size_t quantum_ = 0;
   Group root_;
   size_t size_ = 0;
 };
