@@ -248,6 +248,7 @@ class KeyspaceImpl {
   mutable LookupCache lookups_{&slots_};
   Chunks chunks_;
   CacheBudget cache_budget_{options_.cache_bytes_initial};
+  int64_t trimmed_excess_ = 0;  // see trim_cache()
   std::deque<TailEntry> tail_;
   Deferred deferred_;
   Position memory_from_{2, 0};

@@ -638,6 +638,23 @@ TEST(Cache, StaysWithinItsBudgetAndKeepsWhatIsUsed) {
   EXPECT_GT(s.fetched, 400u);
 }
 
+TEST(Cache, ShrinksInSmallStepsAfterACheckpointButFasterThanWritesArrive) {
+  Store s({.cache_bytes_max = 0});
+  const auto write = [&](int count) {
+    for (int i = 0; i < count; ++i) s.apply(put("key", std::string(1000, 'x')));
+  };
+  write(12'000);
+  EXPECT_FALSE(s.keyspace.trim_cache(16));
+  s.checkpoint();
+  for (const int writes : {0, 2000, 0}) {
+    const uint64_t before = s.keyspace.stats().bytes_cached;
+    write(writes);
+    EXPECT_TRUE(s.keyspace.trim_cache(16));
+    EXPECT_LT(s.keyspace.stats().bytes_cached, before);
+    EXPECT_GT(s.keyspace.stats().bytes_cached, before - (600 << 10));
+  }
+}
+
 TEST(Cache, GarbageGoesBeforeLiveValuesDo) {
   Store s({.cache_bytes_max = 8 << 20});
   std::string value(1000, 'x');

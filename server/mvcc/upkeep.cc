@@ -188,9 +188,12 @@ bool KeyspaceImpl::pack_keys(size_t keys) {
 
 // ---- Cache ----
 
+// A checkpoint moves over a hundred chunks into the cache, and evicting a chunk of small records is slow. To keep the
+// pause short, a call stops as soon as it has made up for new records and for a lower budget.
 bool KeyspaceImpl::trim_cache(size_t chunks) {
   if (running_.active) return false;
   size_t budget = cache_budget_.bytes(options_.cache_bytes_max);
+  const auto excess = [&] { return static_cast<int64_t>(chunks_.cache_bytes() + chunks_.tail_bytes() - budget); };
   for (; chunks > 0 && chunks_.cache_bytes() > budget; --chunks) {
     bool keep_all = bytes_placed_ + 2 * Chunks::kChunkSize <= budget / kLiveShareDenominator * kLiveShareNumerator;
     bool keep_used = budget >= 4 * Chunks::kChunkSize;
@@ -211,8 +214,11 @@ bool KeyspaceImpl::trim_cache(size_t chunks) {
     if (!any) break;
     while (!tail_.empty() && tail_.front().position() <= last) tail_.pop_front();
     memory_from_ = std::max(memory_from_, Position{last.main, last.sub + 1});
+    if (excess() < trimmed_excess_) break;
   }
-  return chunks_.cache_bytes() > budget && chunks_.cache_bytes() > Chunks::kChunkSize;
+  const bool more = chunks_.cache_bytes() > budget && chunks_.cache_bytes() > Chunks::kChunkSize;
+  trimmed_excess_ = more ? std::min(trimmed_excess_, excess()) : excess();
+  return more;
 }
 
 void KeyspaceImpl::cache(Position position, const ColdRecords::Entry& entry) {
