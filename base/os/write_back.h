@@ -14,12 +14,12 @@ class WriteBack {
   // An empty file has nothing to lose: an error here means that the file system or a sandbox lacks the call.
   explicit WriteBack(int empty_fd) : fd_(empty_fd), supported_(sync_file_range(fd_, 0, 0, kFlags) == 0) {}
 
-  void appended(off_t bytes) {
-    const bool step_is_full = size_ % kWriteBackBytes + bytes >= kWriteBackBytes;
+  void appended(off_t bytes, off_t step = kWriteBackBytes) {
+    const bool step_is_full = size_ % step + bytes >= step;
     size_ += bytes;
     if (!supported_ || !step_is_full) return;
     // Only complete steps are flushed, because the last page is still being filled.
-    if (sync_file_range(fd_, 0, size_ - size_ % kWriteBackBytes, kFlags) != 0) error_ = errno;
+    if (sync_file_range(fd_, 0, size_ - size_ % step, kFlags) != 0) error_ = errno;
   }
   // The kernel reports a failed write once: a later fsync succeeds.
   int error() const { return error_; }

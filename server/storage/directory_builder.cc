@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "server/io/preemption.h"
 #include "server/mvcc/key_store.h"
 
 namespace fairlead::storage {
@@ -16,6 +17,12 @@ constexpr size_t kFieldsAt = 5;
 constexpr size_t kDigitBytes = 7;
 constexpr size_t kRadixItemsMin = 96;
 constexpr size_t kPrefetchItems = 8;
+
+// Call this after each pass over the items of a group.
+void end_pass(size_t items) {
+  constexpr size_t kLongPassItems = 4096;
+  if (items >= kLongPassItems) io::preemption_point();
+}
 
 // The first seven bytes, padded with zeroes, and then the length up to eight. The numbers are ordered like the strings.
 // Eight bytes must be readable.
@@ -74,6 +81,7 @@ void DirectoryBuilder::sort_by_digits(std::span<Item> items, std::vector<Item>& 
     std::partial_sum(next.begin(), next.end(), next.begin());
     for (const Item& item : from) to[next[(item.digits >> shift) & 0xff]++] = item;
     std::swap(from, to);
+    end_pass(items.size());
   }
   if (from.data() != items.data()) std::copy(from.begin(), from.end(), items.begin());
 }
@@ -91,7 +99,9 @@ void DirectoryBuilder::sort() {
     std::string_view prefix = key_of(items[0]).substr(depth);
     for (const Item& item : items) prefix = prefix.substr(0, mvcc::common_prefix(prefix, key_of(item).substr(depth)));
     depth += prefix.size();
+    end_pass(items.size());
     for (Item& item : items) item.digits = digits_of(key_of(item).substr(depth));
+    end_pass(items.size());
     sort_by_digits(items, scratch);
     for (size_t from = 0, to = 0; from < items.size(); from = to) {
       while (to < items.size() && items[to].digits == items[from].digits) ++to;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "server/io/preemption.h"
 #include "server/mvcc/key_store.h"
 #include "server/storage/block_codec.h"
 #include "server/storage/directory_builder.h"
@@ -45,6 +46,7 @@ struct SegmentWriter::State {
   DirectoryBuilder directory;
 
   Status put(std::string_view data) {
+    io::preemption_point();
     waiting.append(data);
     offset += data.size();
     return waiting.size() >= kWriteBytes ? flush() : Status();

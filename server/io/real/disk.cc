@@ -72,6 +72,7 @@ class RealFile final : public File {
       : path_(std::move(path)), fd_(std::move(fd)), direct_(std::move(direct)), writer_(writer), syncs_(syncs) {}
 
   void enable_write_back() { write_back_.emplace(fd_.get()); }  // requires an empty file
+  void set_pacer(std::shared_ptr<const WriteBackPacer> pacer) { pacer_ = std::move(pacer); }
 
   Result<size_t> read_at(uint64_t offset, std::span<char> into) const override {
     if (!direct_) return pread_all(fd_.get(), path_, offset, into.data(), into.size());
@@ -81,13 +82,14 @@ class RealFile final : public File {
   Status write_at(uint64_t offset, std::string_view data) override {
     size_t done = 0;
     while (done < data.size()) {
-      const std::string_view rest = data.substr(done, os::kWriteBackBytes);
+      const off_t step = pacer_ ? pacer_->step_bytes(WriteBackPacer::Clock::now()) : os::kWriteBackBytes;
+      const std::string_view rest = data.substr(done, static_cast<size_t>(step));
       const int fd = direct_ && is_aligned(offset + done, rest) ? direct_.get() : fd_.get();
       ssize_t n = pwrite(fd, rest.data(), rest.size(), static_cast<off_t>(offset + done));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return io_error("cannot write " + at(path_, offset + done), n < 0 ? errno : EIO);
       done += static_cast<size_t>(n);
-      if (write_back_) write_back_->appended(n);
+      if (write_back_) write_back_->appended(n, step);
       RETURN_IF_ERROR(write_back_status());
     }
     return Status::ok();
@@ -130,6 +132,7 @@ class RealFile final : public File {
     CHECK(writer_ != nullptr, "write_durable needs a file opened with OpenMode::kLog");
     CHECK(offset % kDiskBlockBytes == 0 && size % kDiskBlockBytes == 0 && size > 0 && size <= data->size(),
           "durable writes must be block-aligned");
+    writer_->pacer->on_wal_write(size, WriteBackPacer::Clock::now());
     writer_->write(direct_ ? direct_.get() : fd_.get(), path_, offset, std::move(data), size, std::move(done));
   }
 
@@ -161,6 +164,7 @@ class RealFile final : public File {
   LogWriter* writer_;
   const bool syncs_;
   std::optional<os::WriteBack> write_back_;
+  std::shared_ptr<const WriteBackPacer> pacer_;
 };
 
 int open_flags(OpenMode mode) {
@@ -221,6 +225,7 @@ Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode m
   LogWriter* writer = mode == OpenMode::kLog ? writer_.get() : nullptr;
   auto file = std::make_unique<RealFile>(path, std::move(fd), std::move(direct), writer, syncs_);
   if (mode == OpenMode::kCreate && syncs_) file->enable_write_back();
+  file->set_pacer(writer_->pacer);
   return std::unique_ptr<File>(std::move(file));
 }
 

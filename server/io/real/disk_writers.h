@@ -8,6 +8,7 @@
 
 #include "server/io/io.h"
 #include "server/io/real/loop.h"
+#include "server/io/real/write_back_pacer.h"
 
 namespace fairlead::io {
 
@@ -18,6 +19,8 @@ class LogWriter {
   virtual void write(int fd, const std::string& path, uint64_t offset, std::shared_ptr<AlignedBuffer> data, size_t size,
                      std::function<void(Status)> done) = 0;
   virtual std::string_view mode() const = 0;
+
+  const std::shared_ptr<WriteBackPacer> pacer = std::make_shared<WriteBackPacer>();  // Files can outlive the writer.
 };
 
 // An error if the kernel refuses io_uring, or a write by it that is durable on completion.

@@ -98,6 +98,7 @@ TEST(Seccomp, TheLogFallsBackIfItsFileSystemRejectsSynchronousWrites) {
 TEST(Seccomp, BackgroundWritesNeedNeitherPrioritiesNorWriteback) {
   expect_good_in_child([](const std::string& path) -> int {
     if (!forbid(SYS_sync_file_range) || !forbid(SYS_setpriority) || !forbid(SYS_sched_setscheduler)) return kNoFilter;
+    if (!forbid(SYS_sched_setattr)) return kNoFilter;
     RealLoop loop;
     const auto disk = *RealDisk::create(&loop, LogIo::kPwrite);
     const auto file = *disk->open(path, OpenMode::kCreate);

@@ -2,18 +2,36 @@
 
 #include <pthread.h>
 #include <sched.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
+
 #include "base/check.h"
+#include "server/io/preemption.h"
 
 namespace fairlead::io {
 namespace {
 
-// On Linux both calls affect only this thread. If a sandbox rejects them, the thread keeps the normal priority.
+// The first version of the argument of sched_setattr(2), which glibc declares only since 2.41.
+struct SchedAttr {
+  uint32_t size = sizeof(SchedAttr);
+  uint32_t policy = SCHED_BATCH;
+  uint64_t flags = 0;
+  int32_t nice = 0;
+  uint32_t priority = 0;
+  uint64_t runtime = 500 * kMicrosecond;  // Since Linux 6.12, this is the time slice.
+  uint64_t deadline = 0;
+  uint64_t period = 0;
+};
+
+// On Linux these calls affect only this thread. If a sandbox rejects them, the thread keeps the normal priority.
 void lower_thread_priority() {
   const sched_param none{};
   pthread_setschedparam(pthread_self(), SCHED_BATCH, &none);  // does not preempt another thread when it wakes up
-  [[maybe_unused]] const int value = nice(kBackgroundNice);
+  errno = 0;
+  const SchedAttr attributes{.nice = nice(kBackgroundNice)};
+  if (errno == 0) syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
 }  // namespace
@@ -40,6 +58,7 @@ void RealWorkers::run(std::function<void()> work, std::function<void()> done) {
 void RealWorkers::run_background(std::function<void()> work, std::function<void()> done) {
   while (background_.threads.size() < kBackgroundThreads) {
     background_.threads.emplace_back([this] {
+      is_background_thread = true;
       lower_thread_priority();
       background_.work_loop(*loop_);
     });
