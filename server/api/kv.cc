@@ -226,11 +226,12 @@ void KvService::write(net::CallRef call, const state::Caller& who, const Bytes& 
   count_request(*call, who, owner.size());
   node::WriteWindow& window = node_.proposals().window();
   if (window.is_open()) return write_now<Reply, encode>(std::move(call), who, owner.size(), command);
-  window.wait(client_of(*call, who), owner.size(),
-              lifetime_.guard([this, call, who, owner, command = std::move(command)](const Status& status) {
-                if (!status.is_ok()) return call->finish(status);
-                if (!call->done()) write_now<Reply, encode>(call, who, owner.size(), command);
-              }));
+  // A plain capture of a const reference is const, and would be copied whenever the closure moves.
+  auto resume = [this, call, who = who, owner = owner, command = std::move(command)](const Status& status) {
+    if (!status.is_ok()) return call->finish(status);
+    if (!call->done()) write_now<Reply, encode>(call, who, owner.size(), command);
+  };
+  window.wait(client_of(*call, who), owner.view(), call.get(), lifetime_.guard(std::move(resume)));
 }
 
 template <typename Reply, Bytes (*encode)(const Header&, const Reply&)>

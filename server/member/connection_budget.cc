@@ -24,6 +24,7 @@ bool ConnectionBudget::exhausted() {
   const node::MemoryPlan plan{node_.config().memory_bytes};
   node_.memory().set_connection_bytes(stats.connection_bytes);
   server_.set_congested(node_.proposals().congested());
+  server_.set_short_reads(node_.proposals().window().contended());
   measured_max_ = UINT64_MAX;
   // Responses within their budget do not trigger a measurement.
   const uint64_t budgeted = std::min(stats.unread_bytes, node_.memory().buffer_bytes_max());

@@ -15,6 +15,7 @@ constexpr char kTlsHandshakeByte = 0x16;
 constexpr size_t kHttp2PrefixBytes = 4;  // "PRI " is no HTTP/1.1 method
 
 constexpr size_t kSniffBytes = 1024;
+constexpr size_t kShortReadBytes = 12 << 10, kSmallCallBytes = 2048;
 constexpr size_t kMemoryCheckBytes = 1 << 20;
 
 // With the kernel's socket.
@@ -89,11 +90,14 @@ void Connection::on_readable() {
   std::span<char> buffer = thread_read_buffer();
   // Requests are left for the reactor to read, so that its flow control covers them.
   if (state_ == State::kSniffing && !core_.reactors.empty()) buffer = buffer.first(kSniffBytes);
+  if (core_.short_reads && sends_small_calls_) buffer = buffer.first(kShortReadBytes);
   io::IoResult got = stream_->read(buffer);
   if (got.bytes > 0) {
     core_.stats.received_bytes += got.bytes;
     last_read_ = core_.loop.now();
+    const uint64_t calls_before = core_.stats.calls_total;
     feed({buffer.data(), got.bytes});
+    sends_small_calls_ = (core_.stats.calls_total - calls_before) * kSmallCallBytes >= got.bytes;
     if (link_) link_->reactor->on_input(got.bytes);
     count_buffers();
     if (core_.unchecked_bytes >= kMemoryCheckBytes) core_.check_memory();

@@ -101,6 +101,7 @@ class Connection final : public io::StreamHandler {
   bool closing_ = false;  // linger once out_ is empty
   bool dropped_ = false;
   bool busy_at_drain_ = false;
+  bool sends_small_calls_ = false;  // in the last read
   bool moved_ = false;  // to a reactor; it still counts as open
   io::Nanos opened_;
   io::Nanos last_read_;

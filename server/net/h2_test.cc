@@ -149,6 +149,20 @@ TEST_F(Http2, PaddingPrioritiesContinuationsAndUnknownFramesMayArriveInAnyPieces
   }
 }
 
+TEST_F(Http2, ShortReadsSpreadABurstOverSeveralIterations) {
+  constexpr uint32_t kCalls = 600;
+  for (const bool short_reads : {false, true}) {
+    connect();
+    server->set_short_reads(short_reads);
+    send(kHello + ask_for(1, 1));
+    for (uint32_t i = 1; i < kCalls; ++i) peer->send(ask_for(1 + 2 * i, 1));
+    loop.turn();
+    EXPECT_EQ(server->stats().calls_total < kCalls / 2, short_reads);
+    loop.settle();
+    EXPECT_EQ(responses().size(), kCalls);
+  }
+}
+
 TEST_F(Http2, DataUsesTheWindowsFullyAndNeverExceedsThem) {
   for (uint32_t seed = 0; seed < 20; ++seed) {
     std::mt19937 random(seed);

@@ -317,6 +317,8 @@ bool Server::idle() {
   return impl_->largest_connections([](const Connection& c) -> size_t { return c.busy(); }).empty();
 }
 
+void Server::set_short_reads(bool enabled) { impl_->core.short_reads = enabled; }
+
 void Server::set_congested(bool congested) {
   std::atomic<bool>& flag = *impl_->core.congested;
   if (flag.load(std::memory_order_relaxed) != congested) flag.store(congested, std::memory_order_relaxed);

@@ -148,6 +148,9 @@ class Server {
 
   // While it is set, large requests wait for flow control, because the owner has enough of them to process.
   void set_congested(bool congested);
+  // While it is set, the event loop spreads a connection's burst of small requests over several iterations, so that other
+  // clients are served in between. This does not apply to I/O threads.
+  void set_short_reads(bool enabled);
   void set_memory_guard(MemoryGuard* guard);  // null: none
 
   const ServerStats& stats() const;

@@ -65,6 +65,7 @@ struct Core {
   io::TimerId input_timer = 0;
   size_t input_bytes = 0;  // of the HTTP/2 requests on this loop that have not been handed to their methods
   std::shared_ptr<std::atomic<bool>> congested = std::make_shared<std::atomic<bool>>();  // shared with the reactors
+  bool short_reads = false;  // see Server::set_short_reads()
   bool draining = false;
   io::Nanos last_flush = -1;
   io::RateLimit tls_on_plain_log;

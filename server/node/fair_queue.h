@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <list>
 #include <map>
 #include <utility>
@@ -86,6 +87,11 @@ class FairQueue {
     if (group.turns.empty()) {
       Entry entry = std::move(group.entries.front());
       group.entries.pop_front();
+      if (group.entries.size() > 1) {  // The entries of a long queue are no longer in the CPU's cache.
+        const Entry& later = *std::next(group.entries.begin());
+        __builtin_prefetch(&later.item);
+        __builtin_prefetch(&later.cost);
+      }
       return entry;
     }
     const auto first = group.turns.begin();

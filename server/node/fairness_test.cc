@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "server/io/sim/world.h"
@@ -76,13 +77,14 @@ class WriteWindowTest : public testing::TestWithParam<io::Nanos> {
     if (window.busy()) window.count_request(client, 0);
     const WriteWindow::Resume begin = [this, done](const Status& status) {
       if (!status.is_ok()) return done(status);
+      batches += std::exchange(last_began_at, loop.now()) != loop.now();
       log_free_at = std::max(log_free_at, loop.now()) + kWriteTime;
       loop.add_timer(log_free_at + GetParam(), [this, done, ticket = window.begin_write(0)] {
         window.end_write(ticket);
         done(Status());
       });
     };
-    window.is_open() ? begin(Status()) : window.wait(client, 0, begin);
+    window.is_open() ? begin(Status()) : window.wait(client, {}, nullptr, begin);
   }
   void flood(uint64_t connection) {
     write({0, 0, connection}, [this, connection](const Status& status) {
@@ -105,8 +107,8 @@ class WriteWindowTest : public testing::TestWithParam<io::Nanos> {
   io::sim::SimWorld world{1};
   io::Loop& loop = *world.start_process(world.add_host("10.0.0.1")).loop;
   WriteWindow window{loop, kTimeout};
-  io::Nanos log_free_at = 0, longest = 0;
-  int flood_writes = 0, timeouts = 0;
+  io::Nanos log_free_at = 0, last_began_at = 0, longest = 0;
+  int flood_writes = 0, timeouts = 0, batches = 0;
 };
 INSTANTIATE_TEST_SUITE_P(RoundTrips, WriteWindowTest, testing::Values(io::kMillisecond, 20 * io::kMillisecond));
 
@@ -136,6 +138,43 @@ TEST_P(WriteWindowTest, ASlowPhaseOfTheDiskDoesNotWidenTheWindow) {
   }
   longest_light_write(4);
   EXPECT_LT(longest_light_write(20), std::max(3 * GetParam(), GetParam() + 5 * io::kMillisecond));
+}
+
+TEST_P(WriteWindowTest, WaitingWritesResumeInLargeBatches) {
+  start_flood();
+  longest_light_write(20);
+  batches = flood_writes = 0;
+  longest_light_write(20);
+  EXPECT_GT(flood_writes / batches, kWriteWindowMin / kWriteOverheadBytes / 4);
+}
+
+TEST_P(WriteWindowTest, ABurstOfAHeavyConnectionDoesNotKeepALightClientFromOvertaking) {
+  const auto send_bursts = [this] {
+    for (uint64_t i = 0; i < 1000; ++i) write({0, 0, 1 + i / 500}, [](const Status&) {});
+  };
+  for (int i = 0; i < 2; ++i) {
+    send_bursts();
+    longest_light_write(1);
+    world.run_for(500 * io::kMillisecond);
+  }
+  send_bursts();
+  const size_t waiting = window.waiting();
+  EXPECT_GT(waiting, 500U);
+  write({0, 0, 0}, [](const Status&) {});
+  EXPECT_EQ(window.waiting(), waiting);
+}
+
+TEST_P(WriteWindowTest, OvertakingWritesDoNotStarveTheQueue) {
+  start_flood();
+  longest_light_write(20);
+  // These writes never end, as if each one were replaced at once.
+  const std::string request(16 << 10, 'x');
+  for (uint64_t connection = 10; connection < 40; ++connection)
+    window.wait({0, 0, connection}, request, nullptr, [&](const Status&) { window.begin_write(request.size()); });
+  longest_light_write(60);
+  flood_writes = 0;
+  longest_light_write(10);
+  EXPECT_GT(flood_writes, 0);
 }
 
 TEST_P(WriteWindowTest, WaitingWritesTimeOutAfterAStall) {

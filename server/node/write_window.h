@@ -9,7 +9,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "base/lifetime.h"
 #include "server/io/io.h"
@@ -37,10 +39,12 @@ class WriteWindow {
   // Requests are counted only while there is a backlog of writes.
   bool busy() const { return loop_.now() < busy_until_; }
   void count_request(const ClientId& client, size_t bytes);
+  bool contended() const { return loop_.now() < contended_until_; }  // The window applies.
 
   bool is_open() const { return waiting_.empty() && has_room(); }
-  // Calls `resume` when the write may begin, which can be at once, or with a timeout error.
-  void wait(const ClientId& client, size_t bytes, Resume resume);
+  // Calls `resume` when the write may begin, which can be at once, or with a timeout error. The request and the
+  // start of `context` are prefetched just before that, because they leave the CPU's cache during a long wait.
+  void wait(const ClientId& client, std::string_view request, const void* context, Resume resume);
   Ticket begin_write(size_t bytes);
   void end_write(Ticket ticket);
 
@@ -52,12 +56,14 @@ class WriteWindow {
  private:
   struct Waiter {
     Resume resume;
-    size_t bytes = 0;
+    std::string_view request;
+    const void* context = nullptr;
     io::Nanos since = 0;
   };
 
-  bool has_room() const { return unapplied_ < (probing_ ? kWriteWindowMin : size_) || loop_.now() >= contended_until_; }
-  bool can_resume() const;
+  size_t current_size() const { return probing_ ? kWriteWindowMin : size_; }
+  bool has_room(size_t cost = 0) const { return unapplied_ + cost < current_size() || !contended(); }
+  bool can_resume(size_t cost = 0) const;
   void schedule_resume();
   void end_period();
   void resize(io::Nanos latency);
@@ -74,6 +80,7 @@ class WriteWindow {
 
   // The cost of each user, address and connection in the current period. The latest client's is added when it changes.
   std::array<std::unordered_map<uint64_t, size_t>, 3> costs_;
+  std::unordered_set<uint64_t> heavy_connections_;  // in the previous period; their writes do not overtake
   ClientId latest_client_{};
   size_t latest_cost_ = 0;
   io::Nanos period_end_ = 0;
