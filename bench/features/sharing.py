@@ -77,7 +77,8 @@ def beside_flood(member: Member, flood: Sequence[object], seconds: float) -> tup
 
 
 def fairness_rows(work: Path, args: argparse.Namespace) -> list[Row]:
-    rows: list[Row] = []
+    controls: list[float] = []
+    results = []
     programs = {"Fairlead": harness.programs.FAIRLEAD} | ({} if args.without_etcd else {"etcd": harness.programs.etcd()})
     for name, flood in FLOODS.items():
         for server, program in programs.items():
@@ -89,8 +90,14 @@ def fairness_rows(work: Path, args: argparse.Namespace) -> list[Row]:
             p99 = statistics.median(alone)
             print(f"{server}, {name}: p99 {p99:.1f} ms alone, {statistics.median(beside):.1f} ms beside the flood", flush=True)
             if server == "Fairlead":
-                rows.append((f"p99 in ms beside {name}", list(beside), max(3 * p99, p99 + 10)))
-                rows.append((f"share of their rate that {name} lose", [1 - share for share in kept], 0.3))
+                controls += alone
+                results.append((name, beside, kept))
+    # All floods share their control, so that a few disturbed rounds cannot raise the limit of one.
+    p99 = statistics.median(controls)
+    rows: list[Row] = []
+    for name, beside, kept in results:
+        rows.append((f"p99 in ms beside {name}", list(beside), max(3 * p99, p99 + 10)))
+        rows.append((f"share of their rate that {name} lose", [1 - share for share in kept], 0.3))
     return rows
 
 
