@@ -58,6 +58,19 @@ def cpu_per_write(member: Member, seconds: float) -> float:
     return float(last["cpu_0"] / last["writes"])
 
 
+def wait_for_quiet_disk(work: Path) -> None:
+    """Waits up to 30 s for 2 s without a slow sync. A disk can stay busy with the files of the previous round after their deletion."""
+    os.sync()
+    quiet_since = start = time.monotonic()
+    with tempfile.TemporaryFile(dir=work) as file:
+        while (now := time.monotonic()) < min(quiet_since + 2, start + 30):
+            os.pwrite(file.fileno(), b"x", 0)
+            os.fdatasync(file.fileno())
+            if time.monotonic() - now > 0.01:
+                quiet_since = time.monotonic()
+            time.sleep(0.01)
+
+
 def beside_flood(member: Member, flood: Sequence[object], seconds: float) -> tuple[float, float, float]:
     """Returns the light caller's p99 alone and beside the flood, and the share of its rate that the flood keeps."""
     light = "--put-rate", 100, "--connections", 1, "--keys", 1, "--key-bytes", 64, "--seconds", seconds, "--warmup", 0.5
@@ -69,7 +82,6 @@ def beside_flood(member: Member, flood: Sequence[object], seconds: float) -> tup
         return load(member, str(mode), *flags, "--warmup", 0.5, "--seconds", length, background=True)["rate"]
 
     load(member, "fill", *KEYS)
-    os.sync()  # Writing back the previous round would raise the latency alone, and with it the limit.
     alone, flood_alone = load(member, "paced", *light)["p99_ms"], run_flood(seconds)
     with ThreadPoolExecutor(1) as pool:
         flooding = pool.submit(run_flood, seconds + 0.5)
@@ -84,6 +96,7 @@ def fairness_rows(work: Path, args: argparse.Namespace) -> list[Row]:
         for server, program in programs.items():
             rounds = []
             for _ in range(args.rounds):
+                wait_for_quiet_disk(work)  # A busy disk would raise the latency alone, and with it the limit.
                 with running(work, program) as member:
                     rounds.append(beside_flood(member, flood, args.seconds))
             alone, beside, kept = zip(*rounds, strict=True)
