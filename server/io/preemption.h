@@ -5,7 +5,9 @@
 
 namespace fairlead::io {
 
-inline constinit thread_local bool is_background_thread = false;  // It is never set in the simulator.
+// It is never set in the simulator. Without the alignment, mold 1.10 can start the RELRO segment on an unmapped page if
+// this is the only thread-local variable, and the program then fails to load.
+alignas(64) inline constinit thread_local bool is_background_thread = false;
 
 // Linux usually notices the end of a time slice only at its next tick, up to 4 or 10 ms later. Reading the thread's CPU
 // clock updates the scheduler's accounting, and since Linux 6.6 that also ends an expired slice. Unlike sched_yield(),
