@@ -13,7 +13,7 @@ alignas(64) inline constinit thread_local bool is_background_thread = false;
 // clock updates the scheduler's accounting, and since Linux 6.6 that also ends an expired slice. Unlike sched_yield(),
 // it does not reduce the thread's share of the CPU. Call it about every 100 µs.
 inline void preemption_point() {
-  timespec unused;
+  timespec unused{};
   if (is_background_thread) clock_gettime(CLOCK_THREAD_CPUTIME_ID, &unused);
 }
 
