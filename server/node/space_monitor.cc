@@ -241,13 +241,21 @@ void SpaceMonitor::count_local_writes() {
 void SpaceMonitor::check_space() {
   const bool before = free_space_.low();
   log_was_short_ = replica_.log->short_of_room();
-  if (!free_space_.update_low(disk_usage(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
-  was_low_ = true;
-  if (!before)
-    replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
-                            {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", free_space_.floor()}});
-  raise_alarm();
-  // Reclaim obsolete records without waiting for the usual threshold.
+  if (free_space_.update_low(disk_usage(), log_was_short_ && replica_.now() >= log_outdated_until_)) {
+    was_low_ = reclaiming_ = true;
+    if (!before)
+      replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
+                              {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", free_space_.floor()}});
+    raise_alarm();
+  } else if (!free_space_.tight(disk_usage())) {
+    reclaiming_ = false;
+  }
+  if (reclaiming_) reclaim_space();
+}
+
+// Removes obsolete records without waiting for the usual thresholds. This continues after the alarm has cleared,
+// because shrinking the log can clear it before the administrator has deleted anything.
+void SpaceMonitor::reclaim_space() {
   const io::Nanos now = replica_.now();
   const bool dead = replica_.keyspace().stats().deaths_unwritten > 0 || replica_.store->stats().dead_records > 0;
   if (!dead || checkpointer_.defragmenting() || now - defragmented_at_ < kDefragmentInterval) return;

@@ -47,6 +47,7 @@ class SpaceMonitor {
   FreeSpace::Usage disk_usage() const;
   void measure();
   void check_space();
+  void reclaim_space();
   void alarm_tick();        // disarms NOSPACE once enough space has been free for a while
   void purge_tombstones();  // under NOSPACE, compacts again to free keys deleted exactly at the compacted revision
   bool may_disarm_alarm_of(MemberId member) const;
@@ -60,6 +61,7 @@ class SpaceMonitor {
   std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active
   io::Nanos below_quota_since_ = 0;  // since when there has been enough space; 0 while there is not
   bool was_low_ = false;             // disk space or memory was low since the alarm was last disarmed
+  bool reclaiming_ = false;          // the disk was almost full, and space has been scarce ever since
   bool measuring_ = false;
   bool measurement_outdated_ = false;  // the measurement in progress must be repeated
   std::vector<std::function<void()>> after_measurement_;

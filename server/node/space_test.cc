@@ -250,6 +250,27 @@ TEST(NodeAlarm, ADiskThatFillsAtOnceEndsNoMember) {
   EXPECT_EQ(cluster.fatal(0), "");
 }
 
+// Shrinking the log can free just enough space to end the alarm before the administrator compacts.
+TEST(NodeAlarm, ACompactionFreesSpacePromptlyAfterTheDiskWasFull) {
+  TestCluster cluster(1, [](size_t, Config& c) {
+    c.free_space_floor_bytes = 20 << 20;
+    c.space_look_interval = kSecond;
+    c.auto_disarm_delay = 3 * kSecond;
+  });
+  cluster.form();
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(cluster.put(0, "k", std::string(5000, 'x')).is_ok());
+  cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().stats().records >= 100; }));
+  io::sim::DiskImage& disk = cluster.world().disk(cluster.host(0));
+  disk.faults.capacity_bytes = disk.used_bytes() + (10 << 20);
+  ASSERT_TRUE(cluster.wait([&] { return !cluster.node(0).state().alarms().all().empty(); }));
+  disk.faults.capacity_bytes = disk.used_bytes() + (50 << 20);
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).state().alarms().all().empty(); }));
+  ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{cluster.node(0).keyspace().revision(), false}).is_ok());
+  cluster.run_for(10 * kSecond);
+  EXPECT_LT(cluster.node(0).store().stats().records, 20u);
+}
+
 TEST(NodeAlarm, CorruptStopsWritesAndNotReads) {
   TestCluster cluster(1);
   cluster.form();
