@@ -1,5 +1,7 @@
 // Sets the root password from a Secret and enables authentication. The journal first records that the operator manages
 // authentication. Both steps are then repeated until root can log in, and only then is the Secret's version recorded.
+#include <algorithm>
+
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -11,7 +13,23 @@ void record_credential(Round& r, const std::string& version, const char* reason,
   r.write(std::move(next), reason, text, {rule::kIntentBeforeEffect});
 }
 
+// A member that is down must not keep the cluster open. Its next pod will serve HTTPS.
+bool all_pods_use_https(const Round& r) {
+  return r.journal.target.clients != Transport::kPlain &&
+         std::ranges::all_of(r.journal.members, [&](const JournalMember& m) {
+           const Pod* pod = own_pod(r.o, m);
+           return !m.outside && (pod == nullptr || pod->template_id == template_id(target_of(r.journal, m.name)));
+         });
+}
+
 }  // namespace
+
+bool auth_is_due(const Round& r) {
+  const Auth& auth = r.o.auth;
+  const bool was_enabled = !r.journal.credential.empty() && r.journal.credential != kNoCredentialYet;
+  return auth.wanted && auth.error.empty() && !(auth.answered ? auth.enabled : was_enabled) && !follows_source(r.o) &&
+         all_pods_use_https(r);
+}
 
 void reconcile_auth(Round& r) {
   const Auth& auth = r.o.auth;
@@ -34,8 +52,7 @@ void reconcile_auth(Round& r) {
     return record_credential(r, "", "AuthEnded", "authentication is disabled");
   }
   if (auth.enabled && auth.credential == r.journal.credential) return;
-  for (const JournalMember& m : r.journal.members) {
-    if (r.journal.target.clients != Transport::kPlain && serves_as_made(r.o, m)) continue;
+  if (!all_pods_use_https(r)) {
     return r.block(
         "", "AuthWaitsForTLS",
         "waiting for all members to serve HTTPS, because the operator authenticates as root with a client certificate",

@@ -20,7 +20,10 @@ bool only_misfits_wait(const Round& r) {
 void change_members(Round& r) {
   if (!r.journal.cluster_id || hibernated(r.journal) || cluster_ids_differ(r.o)) return;
   if (members_unexpected(r)) return;
-  move_leader(r);
+  // Repairs and new members can take long, and the cluster would be open meanwhile.
+  const bool at_most_adding = !r.journal.operation || r.journal.operation->kind == OperationKind::kAddMember;
+  if (at_most_adding && auth_is_due(r)) reconcile_auth(r);
+  if (!r.acted()) move_leader(r);
   if (r.acted()) return;
   if (r.journal.operation && !PLANTED(kOperatorTwoChanges)) return continue_operation(r);
   repair(r);

@@ -132,7 +132,8 @@ void reconcile_certificates(Round& r);
 // transport.cc: switching between HTTP and HTTPS
 void change_transport(Round& r);
 
-void reconcile_auth(Round& r);  // auth.cc
+void reconcile_auth(Round& r);     // auth.cc
+bool auth_is_due(const Round& r);  // auth.cc: spec.auth can be applied, but clients need no login yet
 
 // storage.cc: changes of volume size and storage class
 void resize_volumes(Round& r);

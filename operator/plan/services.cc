@@ -58,9 +58,10 @@ void apply_peer_service(Round& r) {
 }
 
 // The Service routes only to ready pods. A quorum of ready pods is therefore enough to create it, even if a
-// NetworkPolicy prevents the operator from reaching them.
+// NetworkPolicy prevents the operator from reaching them. With spec.auth, it also waits until clients need a login.
 void apply_client_service(Round& r) {
   if (cluster_ids_differ(r.o) || (!r.journal.cluster_id && !quorum_ready(r))) return;
+  if (!r.o.client_service && auth_is_due(r)) return;
   apply_service<ApplyClientService>(r, r.o.client_service, client_service_name(r.cluster.name), "ClientService",
                                     "applying the client Service now that the cluster is formed", {rule::kNewOnlyOnce});
 }

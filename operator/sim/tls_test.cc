@@ -44,6 +44,32 @@ Json tls(const char* mode) {
   return spec;
 }
 
+void create_root_secret(TestWorld& w) {
+  w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
+         {{"apiVersion", "v1"},
+          {"kind", "Secret"},
+          {"metadata", {{"name", "root"}, {"namespace", "ns"}}},
+          {"data", {{"password", base64("secret")}}}},
+         {"ns", "root"});
+}
+
+TEST(Tls, ANewClusterRequiresALoginBeforeItHasAServiceAndWithoutItsLastMember) {
+  Json spec = tls("Auto");
+  spec["auth"]["rootSecretName"] = "root";
+  TestWorld w(spec);
+  create_root_secret(w);
+  w.after_reconcile = [&] {
+    if (w.count(kube::gvr::kPods) == 3) {
+      EXPECT_TRUE(w.kubelet.fail_pod({"ns", w.member(2)}).is_ok());
+    }
+  };
+  const auto has_service = [&] { return w.server.find(kube::gvr::kServices, {"ns", "demo-client"}) != nullptr; };
+  for (int round = 0; round < 200 && !has_service(); ++round) w.round();
+  EXPECT_TRUE(has_service());
+  EXPECT_EQ(w.ready_pods(), 2);
+  EXPECT_TRUE(w.members.auth_enabled());
+}
+
 TEST(Tls, ANewClusterWaitsForItsRootPassword) {
   Json spec = tls("Auto");
   spec["auth"]["rootSecretName"] = "root";
@@ -51,12 +77,7 @@ TEST(Tls, ANewClusterWaitsForItsRootPassword) {
   EXPECT_TRUE(w.drive());
   EXPECT_EQ(w.count(kube::gvr::kPods), 0u);
   EXPECT_EQ(w.status_and_reason("Stalled"), "True/RootSecretUnusable");
-  w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
-         {{"apiVersion", "v1"},
-          {"kind", "Secret"},
-          {"metadata", {{"name", "root"}, {"namespace", "ns"}}},
-          {"data", {{"password", base64("secret")}}}},
-         {"ns", "root"});
+  create_root_secret(w);
   EXPECT_TRUE(w.drive());
   EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
