@@ -130,6 +130,10 @@ class BackupRound {
     o_.restoring = journal.restore.has_value() || earlier.reason == "VolumesOutdated" ||
                    earlier.reason == "CheckingStore" ||
                    (earlier.reason == "UnusedData" && !journal.store_check.unused_backup.empty());
+    // So is a backup that is ahead of the source. The condition cannot show that while the members are down or copying.
+    const bool uncompared =
+        o_.awaits_data || !o_.available || (journal.seeded && cluster_.status.replication.role == plan::Role::kUnknown);
+    o_.restoring |= earlier.reason == "SourceLacksData" || (cluster_.spec.replication && uncompared);
     return {};
   }
 

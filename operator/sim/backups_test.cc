@@ -362,6 +362,38 @@ TEST_F(Backups, RetentionKeepsABackupThatIsAheadOfTheVolumes) {
   EXPECT_TRUE(w.jobs.stored.size() > 1 && w.jobs.stored.contains(url));
 }
 
+TEST_F(Backups, RetentionKeepsABackupWithWritesThatTheSourceLacks) {
+  w.replication.own.revision = 50;
+  w.replication.seed_source();
+  w.replication.clients_write = true;
+  configure_store(w);
+  change(w, kClusters, "demo", R"({"repair": {"totalLoss": "RestoreLatestVerified"},
+      "replication": {"initialRole": "Primary", "source": {"clusterRef": {"name": "east"}}}})");
+  settle();
+  w.replication.source.revision = 2;
+  create(w, kSchedules, "s", R"({"schedule": "@hourly", "immediate": true, "retention": {"last": 1}})");
+  settle();
+  const std::string url = w.jobs.stored.begin()->first;
+  lose_all_volumes(w);
+  settle();
+  w.replication.promote_source(state::RoleChange::Action::kForcePromote);
+  settle();
+  w.server.advance_ms(3'600'000);
+  settle();
+  EXPECT_EQ(w.status_and_reason("EarlierData"), "True/SourceLacksData");
+  EXPECT_TRUE(w.jobs.stored.size() > 1 && w.jobs.stored.contains(url));
+
+  for (const ObjectPtr& pod : w.server.all(kube::gvr::kPods))
+    ASSERT_TRUE(w.kubelet.kill_pod(kube::key_of(*pod)).is_ok());
+  settle();
+  EXPECT_TRUE(w.jobs.stored.contains(url)) << "the condition cannot be evaluated while the members are down";
+
+  w.user(kube::Verb::kMergePatch, kClusters,
+         {{"metadata", {{"annotations", {{"fairlead.io/ignore-earlier-data", "true"}}}}}});
+  settle();
+  EXPECT_FALSE(w.jobs.stored.contains(url));
+}
+
 TEST_F(Backups, AClusterThatStartedEmptyDoesNotRepeatARestore) {
   back_up(w);
   const std::string once = Json{{"id", "once"},

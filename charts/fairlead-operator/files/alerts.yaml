@@ -66,7 +66,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Cluster {{ $labels.name }} started empty although volumes or backups of a previous cluster exist."
+          summary: "Cluster {{ $labels.name }} may lack data that a volume or a backup has; see its condition EarlierData."
           description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/runbooks.md#earlier-data."
       - alert: FairleadReplicationUnhealthy
         expr: max without (instance, pod, status) (fairlead_operator_cluster_condition{type="Replicating",status!="True"}) == 1
