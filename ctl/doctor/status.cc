@@ -51,7 +51,7 @@ std::vector<std::string> row_of(const Survey& s, const MemberView& v) {
           std::to_string(r.raftappliedindex()),
           std::to_string(ahead > r.raftappliedindex() ? ahead - r.raftappliedindex() : 0),
           milliseconds(v.round_trip_seconds),
-          v.read_error.empty() && std::ranges::none_of(r.errors(), is_stall_error) ? "ok" : "failing"};
+          v.health()};
 }
 
 std::string first_line(const Findings& findings) {
@@ -103,7 +103,7 @@ Json member_json(const Survey& s, const MemberView& v) {
   m["behind"] = ahead > r.raftappliedindex() ? ahead - r.raftappliedindex() : 0;
   m["revision"] = r.header().revision();
   m["roundTripSeconds"] = v.round_trip_seconds;
-  m["healthy"] = v.read_error.empty();
+  m["healthy"] = v.health() == "ok";
   if (!v.read_error.empty()) m["error"] = v.read_error;
   if (v.clock_ahead_seconds) m["clockAheadSeconds"] = *v.clock_ahead_seconds;
   if (int64_t free = free_disk(v); free > 0) m["diskFreeBytes"] = free;

@@ -147,8 +147,8 @@ void judge_leader(const Survey& s, Findings& out) {
 
 void judge_reads(const Survey& s, Findings& out) {
   for (const MemberView& v : s.members)
-    if (v.answers && v.read_error.find("rate limit") != std::string::npos)
-      out.push_back({"reads", Level::kUnknown, v.name(), "reads were not checked: " + v.read_error,
+    if (v.answers && v.is_rate_limited())
+      out.push_back({"reads", Level::kWarn, v.name(), "reads were not checked: " + v.read_error,
                      "try again later, or as a user with a higher rate limit"});
     else if (v.answers && !v.read_error.empty())
       out.push_back({"reads", Level::kFail, v.name(), "linearizable read failed: " + v.read_error,

@@ -330,5 +330,15 @@ TEST(Findings, TextsUseBinaryUnitsAndCorrectPlurals) {
   EXPECT_EQ(texts["compaction"], "history holds 100 revisions for 1 key and was never compacted");
 }
 
+TEST(Findings, AMemberIsHealthyOnlyIfItsReadsAndWritesWork) {
+  Survey s = healthy();
+  EXPECT_EQ(s.members[0].health(), "ok");
+  s.members[1].status.add_errors("writes are stalled");
+  EXPECT_EQ(s.members[1].health(), "failing");
+  s.members[2].read_error = "the user's rate limit is exceeded";
+  EXPECT_EQ(s.members[2].health(), "unknown");
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn reads m3", "fail writes m2"}));
+}
+
 }  // namespace
 }  // namespace fairlead::diagnosis

@@ -15,6 +15,12 @@ std::string MemberView::compaction_advice() const {
          "` drops the history and frees about " + format_bytes(static_cast<uint64_t>(history));
 }
 
+std::string MemberView::health() const {
+  if (std::ranges::any_of(status.errors(), is_stall_error)) return "failing";
+  if (is_rate_limited()) return "unknown";
+  return read_error.empty() ? "ok" : "failing";
+}
+
 std::string MemberView::name() const {
   if (!member.name().empty()) return member.name();
   if (member.id() != 0) return hex(member.id());

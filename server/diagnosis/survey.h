@@ -54,6 +54,9 @@ struct MemberView {
 
   std::string name() const;  // for people: its name, or its id, or its endpoint
   bool is_leader() const { return answers && status.leader() != 0 && status.leader() == status.header().member_id(); }
+  bool is_rate_limited() const { return read_error.find("rate limit") != std::string::npos; }
+  // Returns "ok", "failing", or "unknown" if the caller's rate limit has prevented the read.
+  std::string health() const;
   bool fairlead() const { return metrics && metrics->has("fairlead_uptime_seconds"); }
   // Bytes that the quota counts: etcd compares the size of its file, Fairlead what the records need.
   int64_t quota_bytes_used() const { return fairlead() ? status.dbsizeinuse() : status.dbsize(); }
