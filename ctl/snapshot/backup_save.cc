@@ -47,6 +47,14 @@ bool is_proxy(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
          list.header().cluster_id() == 0;
 }
 
+void warn_about_role(const replicator::ClusterStatus& status) {
+  if (status.role() == replicator::ClusterStatus::DEMOTED)
+    fputs("Warning: this cluster is demoted, so its backups lack all later writes. Back up the new primary\n", stderr);
+  else if (status.role() == replicator::ClusterStatus::STANDBY && status.lag_ms() > kLagWarnMs)
+    fprintf(stderr, "Warning: this standby is %s behind its source, and so is the backup\n",
+            format_duration(status.lag_ms() / 1000 * 1'000'000'000).c_str());
+}
+
 // An older release does not respond without a quorum, and a backup without its timeline is better than none.
 replicator::ClusterStatus status_or_warning(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
   Result<replicator::ClusterStatus> status = replication_status(client, channel);
@@ -54,11 +62,8 @@ replicator::ClusterStatus status_or_warning(Client& client, const std::shared_pt
   if (!status.is_ok() || (status->ancestry().empty() && is_proxy(client, channel)))
     fprintf(stderr, "Warning: this backup does not record its timeline, so a restore chooses it by its time: %s\n",
             status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(status.status()).c_str());
-  else if (status->role() == replicator::ClusterStatus::DEMOTED)
-    fputs("Warning: this cluster is demoted, so its backups lack all later writes. Back up the new primary\n", stderr);
-  else if (status->role() == replicator::ClusterStatus::STANDBY && status->lag_ms() > kLagWarnMs)
-    fprintf(stderr, "Warning: this standby is %s behind its source, and so is the backup\n",
-            format_duration(status->lag_ms() / 1000 * 1'000'000'000).c_str());
+  else
+    warn_about_role(*status);
   return status.is_ok() ? *std::move(status) : replicator::ClusterStatus();
 }
 
@@ -155,7 +160,9 @@ void warn_if_key_is_forgotten(backup::Store& store, const backup::Backup& saved)
   const Result<std::vector<backup::Object>> objects = store.list(backup::dir_of(saved.object));
   std::string previous;
   for (const backup::Object& object : objects.is_ok() ? *objects : std::vector<backup::Object>())
-    if (object.name < saved.object && backup::is_object_name(backup::base_name(object.name))) previous = object.name;
+    if ((object.name < saved.object || object.name == saved.object + ".enc") &&
+        backup::is_object_name(backup::base_name(object.name)))
+      previous = object.name;
   if (previous.ends_with(".enc"))
     fputs("Warning: this backup is not encrypted, although the previous one is. Is --encryption-key-file missing?\n",
           stderr);
@@ -169,6 +176,12 @@ void reject_s3_flags(const Context& c) {
 }
 
 }  // namespace
+
+void warn_if_cluster_is_behind(Client& client) {
+  const std::shared_ptr<grpc::Channel> channel = client.connected_channel();
+  if (!channel) return;
+  if (const auto status = replication_status(client, channel); status.is_ok()) warn_about_role(*status);
+}
 
 void check_file_save_flags(Context& c) {
   if (c.given("encryption-key-file"))

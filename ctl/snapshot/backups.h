@@ -13,11 +13,15 @@
 
 namespace fairlead::ctl {
 
+class Client;
+
 void add_backup_verbs(Command& snapshot);  // also adds the backup flags to save and restore
 void save_to_store(Context& context);      // snapshot save --to
 // For `snapshot save FILE`: exits if a flag asks for encryption or a bucket, and warns about flags that need --to.
 void check_file_save_flags(Context& c);
 void check_save_flags(const Context& c);  // for --to: exits if the name, the key or an S3 flag is invalid
+// Warns if the cluster is demoted, or is a standby that lags far behind its source.
+void warn_if_cluster_is_behind(Client& client);
 // Exits if the flag is given without a value, as happens with an unset shell variable.
 void reject_empty(const Context& c, const std::string& flag);
 void delete_backups(Context& context);  // snapshot delete

@@ -266,6 +266,7 @@ void snapshot_save(Context& c) {
   fclose(file);
   printf("Snapshot saved at %s\n", path.c_str());
   if (!version.empty()) printf("Server version %s\n", version.c_str());
+  warn_if_cluster_is_behind(client);
 }
 
 }  // namespace

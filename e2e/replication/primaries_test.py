@@ -114,6 +114,7 @@ def test_a_second_standby_is_not_promoted_beside_the_new_primary(pair, work):
     pair.run("switchover", "--yes")
     assert "has handed over" in second.target.ctl("promote", "--force", f"--from={pair.source.endpoints}", code=1).stderr
     assert "is demoted" in pair.source.ctl("snapshot", "save", f"--to={work}/store").stderr
+    assert "is demoted" in pair.source.ctl("snapshot", "save", work / "demoted.db").stderr
     assert "may have later writes" in fairleadctl("snapshot", "restore", work / "store", f"--data-dir={work}/restored").stderr
 
 
