@@ -61,7 +61,7 @@ def test_members_at_different_revisions_raise_the_alarm(work, behind):
         source.put(name, "value")
         source.ctl("snapshot", "save", work / name)
     source.stop()
-    cluster = Cluster(work, program=programs.etcd())
+    cluster = Cluster(work, program=programs.etcd(), flags=["--corrupt-check-time=0s"])  # Copied settings often spell out this default.
     for number, member in enumerate(cluster):
         urls = f"--initial-cluster={member.initial_cluster}", f"--initial-advertise-peer-urls={member.peer_url}"
         snapshot = work / ("older" if number < behind else "newer")

@@ -80,7 +80,7 @@ void EtcdSwap::before_member_starts(const Options& options, node::Config& config
   config.import.is_recent = true;
   // Bugs in several etcd releases let members diverge, and one entry may have been applied by etcd on one member and by
   // Fairlead on another. Neither can be detected from a single directory.
-  config.import.ends_hash_check = !options.given.contains("corrupt-check-time");
+  config.import.ends_hash_check = options.corrupt_check_time_ms <= 0;
   if (config.import.ends_hash_check) config.corrupt_check_interval = kHashCheckInterval;
   config.import.on_hashes_equal = [this] {
     if (const Status status = files_->record_equal_hashes(); !status.is_ok())
