@@ -13,13 +13,15 @@ void record_credential(Round& r, const std::string& version, const char* reason,
   r.write(std::move(next), reason, text, {rule::kIntentBeforeEffect});
 }
 
-// A member that is down must not keep the cluster open. Its next pod will serve HTTPS.
+// Neither a member that is down nor a stuck rolling update may keep the cluster open. A new pod will serve HTTPS.
 bool all_pods_use_https(const Round& r) {
-  return r.journal.target.clients != Transport::kPlain &&
-         std::ranges::all_of(r.journal.members, [&](const JournalMember& m) {
-           const Pod* pod = own_pod(r.o, m);
-           return !m.outside && (pod == nullptr || pod->template_id == template_id(target_of(r.journal, m.name)));
-         });
+  const Target& target = r.journal.target;
+  if (target.clients == Transport::kPlain || runs_outside(r.journal)) return false;
+  if (target.peers == Transport::kTls) return true;  // The peers stop using HTTP only after all pods serve HTTPS.
+  return std::ranges::all_of(r.journal.members, [&](const JournalMember& m) {
+    const Pod* pod = own_pod(r.o, m);
+    return pod == nullptr || pod->template_id == template_id(target_of(r.journal, m.name));
+  });
 }
 
 }  // namespace

@@ -706,7 +706,7 @@ class InvariantChecker {
     demand(o_.auth.wanted && j_.target.clients != Transport::kPlain, 36,
            "enables authentication without spec.auth or without client TLS");
     for (const auto& [name, m] : journal_) {
-      demand(!pods_.contains(name) || has_current_pod(name), 36,
+      demand(j_.target.peers == Transport::kTls || !pods_.contains(name) || has_current_pod(name), 36,
              "enables authentication before the TLS settings are applied to pod " + name);
     }
   }

@@ -70,6 +70,19 @@ TEST(Tls, ANewClusterRequiresALoginBeforeItHasAServiceAndWithoutItsLastMember) {
   EXPECT_TRUE(w.members.auth_enabled());
 }
 
+TEST(Tls, AStuckRollingUpdateDoesNotDelayAuthentication) {
+  TestWorld w(tls("Auto"));
+  ASSERT_TRUE(w.drive());
+  create_root_secret(w);
+  w.kubelet.set_ready_policy(
+      [&](const Json& pod) { return pod.dump().find("broken:1") == std::string::npos && w.members.is_ready(pod); });
+  w.user(kube::Verb::kMergePatch, ops::gvr::kClusters,
+         {{"spec", {{"image", "broken:1"}, {"auth", {{"rootSecretName", "root"}}}}}});
+  w.drive_rounds(50);
+  EXPECT_EQ(w.ready_pods(), 2);
+  EXPECT_TRUE(w.members.auth_enabled());
+}
+
 TEST(Tls, ANewClusterWaitsForItsRootPassword) {
   Json spec = tls("Auto");
   spec["auth"]["rootSecretName"] = "root";
