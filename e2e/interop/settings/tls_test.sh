@@ -295,7 +295,7 @@ apart() {
 
 # Thousands of clients that say hello, or half of it, and no more, and some that shake hands all the time.
 flood() {
-  local flooder code=0 i begin
+  local flooder code=0 i begin started=$SECONDS
   python3 - "$port" "$pki" >"$work/flood.out" 2>&1 <<'PY' &
 import resource, socket, ssl, sys, threading, time
 port, pki = int(sys.argv[1]), sys.argv[2]
@@ -345,7 +345,8 @@ PY
   done
   kill $flooder 2>/dev/null || true
   cat "$work/flood.out"
-  [ "$(grep -c 'rejected connection' "$log")" -lt 100 ] || code=1
+  # After a burst, the member logs two rejections per second.
+  [ "$(grep -c 'rejected connection' "$log")" -lt $((100 + 2 * (SECONDS - started))) ] || code=1
   return $code
 }
 
