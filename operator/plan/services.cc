@@ -41,6 +41,15 @@ bool quorum_ready(const Round& r) {
   return std::count_if(members.begin(), members.end(), ready) >= quorum(static_cast<int>(members.size()));
 }
 
+// An unknown role or an unusable Secret prevents the operator from applying spec.auth, but does not protect the data.
+bool may_lack_auth(const Round& r) {
+  const Auth& auth = r.o.auth;
+  if (auth_is_due(r)) return true;
+  if (!auth.wanted || auth.enabled || !r.journal.credential.empty() || runs_outside(r.journal)) return false;
+  if (r.o.replication.role == Role::kUnknown) return !r.cluster.starts_as_standby;
+  return !auth.error.empty() && !follows_source(r.o);
+}
+
 // A cluster of one or two cannot lose a member without downtime, but a budget that forbids this would block node drains
 // forever.
 int min_available(const Round& r, int voters) {
@@ -61,7 +70,7 @@ void apply_peer_service(Round& r) {
 // NetworkPolicy prevents the operator from reaching them. With spec.auth, it also waits until clients need a login.
 void apply_client_service(Round& r) {
   if (cluster_ids_differ(r.o) || (!r.journal.cluster_id && !quorum_ready(r))) return;
-  if (!r.o.client_service && auth_is_due(r)) return;
+  if (!r.o.client_service && may_lack_auth(r)) return;
   apply_service<ApplyClientService>(r, r.o.client_service, client_service_name(r.cluster.name), "ClientService",
                                     "applying the client Service now that the cluster is formed", {rule::kNewOnlyOnce});
 }

@@ -70,6 +70,19 @@ TEST(Tls, ANewClusterRequiresALoginBeforeItHasAServiceAndWithoutItsLastMember) {
   EXPECT_TRUE(w.members.auth_enabled());
 }
 
+TEST(Tls, ANewClusterHasNoServiceIfItsRootPasswordDisappears) {
+  Json spec = tls("Auto");
+  spec["auth"]["rootSecretName"] = "root";
+  TestWorld w(spec);
+  create_root_secret(w);
+  for (int round = 0; round < 200 && w.count(kube::gvr::kPods) < 3; ++round) w.round();
+  w.user(kube::Verb::kDelete, kube::gvr::kSecrets, {}, {"ns", "root"});
+  w.drive_rounds(30);
+  EXPECT_EQ(w.ready_pods(), 3);
+  EXPECT_FALSE(w.members.auth_enabled());
+  EXPECT_EQ(w.server.find(kube::gvr::kServices, {"ns", "demo-client"}), nullptr);
+}
+
 TEST(Tls, AStuckRollingUpdateDoesNotDelayAuthentication) {
   TestWorld w(tls("Auto"));
   ASSERT_TRUE(w.drive());
