@@ -13,6 +13,10 @@ namespace {
 constexpr size_t kStreamsPruneMin = 1024;   // this many, and ended ones are dropped between checks
 constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a stream costs more to open again than a call
 
+// KeepAliveOnce of etcd's Go client fails without a retry if its stream ends before it has sent its request. A stopping
+// member therefore serves new keep-alive streams for this long.
+constexpr io::Nanos kKeepAliveGrace = io::kSecond;
+
 constexpr std::string_view kSnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
 bool is_wait(std::string_view path) {
@@ -50,7 +54,10 @@ Status retryable_if_stopping(const node::Node& node, const Status& status) {
 
 Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) {}
 
-Admission::~Admission() { world_.loop->cancel_timer(timer_); }
+Admission::~Admission() {
+  world_.loop->cancel_timer(timer_);
+  world_.loop->cancel_timer(keep_alive_grace_timer_);
+}
 
 Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   if (Status s = check_method_allowed(call.path()); !s.is_ok()) return s;
@@ -62,12 +69,13 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   // A proxy checks the cluster's health with a read, which would succeed although no write can commit.
   if (!call.metadata("fairlead-health-check").empty()) RETURN_IF_ERROR(node_.progress().check_writes());
   if (request && !is_wait(call.path())) return {};
-  if (refuses_endless_calls_ && !is_download(call.path())) return request ? node::err_stopped() : err_stopping();
+  const io::Nanos now = world_.loop->now();
+  if (refuses_endless_calls_ && !may_complete(call.path(), now)) return request ? node::err_stopped() : err_stopping();
   if (streams_.size() >= streams_prune_at_) {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
     streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
   }
-  streams_.push_back({call.ref(), needs_leader && !request, request != nullptr});
+  streams_.push_back({call.ref(), needs_leader && !request, request != nullptr, now});
   if (timer_ == 0) schedule_check();
   return {};
 }
@@ -124,10 +132,26 @@ void Admission::on_role_changed() {
               });
 }
 
+bool Admission::may_complete(std::string_view path, io::Nanos opened) const {
+  if (path != "/etcdserverpb.Lease/LeaseKeepAlive") return is_download(path);
+  return keep_alive_grace_timer_ != 0 && world_.loop->now() - opened < kKeepAliveGrace;
+}
+
+void Admission::end_endless_streams() {
+  end_streams(err_stopping(), [this](const OpenStream& s) {
+    return s.call->done() || (!s.is_wait && !may_complete(s.call->path(), s.opened));
+  });
+}
+
 void Admission::end_endless_calls() {
   refuses_endless_calls_ = true;
-  end_streams(err_stopping(),
-              [](const OpenStream& s) { return s.call->done() || (!s.is_wait && !is_download(s.call->path())); });
+  if (node_.draining()) {  // A removed member cannot renew leases.
+    keep_alive_grace_timer_ = world_.loop->add_timer(world_.loop->now() + kKeepAliveGrace, [this] {
+      keep_alive_grace_timer_ = 0;
+      end_endless_streams();
+    });
+  }
+  end_endless_streams();
   for (const OpenStream& stream : std::vector(streams_))
     if (stream.is_wait) stop_waiter(*stream.call);
 }

@@ -53,10 +53,14 @@ class Admission {
     net::CallRef call;
     bool needs_leader = false;  // the stream is closed when the leader is lost
     bool is_wait = false;       // a unary call that waits for a lock or an election
+    io::Nanos opened = 0;
   };
 
   // A learner serves Range (serializable), Status, Snapshot and the console's services only.
   Status check_method_allowed(std::string_view path) const;
+  // Returns whether a stopping member still serves a call that was opened at that time.
+  bool may_complete(std::string_view path, io::Nanos opened) const;
+  void end_endless_streams();
   void count_client_version(bool unary, std::string_view version);
   void end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches);
   void schedule_check();
@@ -69,6 +73,7 @@ class Admission {
   int checks_without_leader_ = 0;    // consecutive periodic checks that found no leader
   bool refuses_endless_calls_ = false;
   io::TimerId timer_ = 0;
+  io::TimerId keep_alive_grace_timer_ = 0;
 };
 
 }  // namespace fairlead::api

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -300,12 +302,28 @@ func leasesAcrossRestarts(r *run) {
 		return
 	}
 	done := r.requestStop()
-	r.parallel(20, 20, func(int) error {
+	r.parallel(20, 20, func(i int) error {
 		for done.Err() == nil {
+			if i < 6 {
+				r.ok(keepAliveSlowly(r, lease.ID))
+			}
 			r.ok(errorOf(r.client.KeepAliveOnce(r.ctx, lease.ID)))
 			r.ok(errorOf(r.client.TimeToLive(r.ctx, lease.ID)))
 			time.Sleep(time.Millisecond)
 		}
 		return nil
 	})
+}
+
+// keepAliveSlowly acts like KeepAliveOnce in a busy process, which pauses between opening the stream and sending the
+// request. KeepAliveOnce retries a failed Recv, but not a failed Send.
+func keepAliveSlowly(r *run, lease clientv3.LeaseID) error {
+	ctx, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	stream, err := pb.NewLeaseClient(r.client.ActiveConnection()).LeaseKeepAlive(ctx, grpc.WaitForReady(true))
+	if err != nil {
+		return err
+	}
+	time.Sleep(20 * time.Millisecond)
+	return stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)})
 }
