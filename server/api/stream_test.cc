@@ -187,6 +187,26 @@ TEST_F(StreamTest, KeepAlivesAreAnsweredInTheirOrder) {
   }
 }
 
+TEST_F(StreamTest, AStoppingMemberServesOnlyNewKeepAliveStreamsAndOnlyForASecond) {
+  KeepAliveClient old, before_stop, after_stop, late;
+  auto open = [&](KeepAliveClient& client, io::Nanos pause) {
+    cluster_.world().post(client_host_, [&] { client_->open("/etcdserverpb.Lease/LeaseKeepAlive", &client); });
+    cluster_.run_for(pause);
+  };
+  open(old, 2 * io::kSecond);
+  open(before_stop, 100 * io::kMillisecond);
+  cluster_.in_turn(0, [&](node::Node& node) { node.prepare_to_stop([&] { api_->end_endless_calls(); }); });
+  open(after_stop, 500 * io::kMillisecond);
+  EXPECT_TRUE(old.ended);
+  EXPECT_FALSE(before_stop.ended);
+  EXPECT_FALSE(after_stop.ended);
+
+  cluster_.run_for(io::kSecond);
+  open(late, 100 * io::kMillisecond);
+  for (const KeepAliveClient* client : {&old, &before_stop, &after_stop, &late})
+    EXPECT_EQ(client->ended.value_or(Status()).code(), Code::kUnavailable);
+}
+
 class TwoMembersStreamTest : public StreamTest {
  protected:
   TwoMembersStreamTest() : StreamTest(2) {}
