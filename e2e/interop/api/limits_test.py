@@ -210,16 +210,24 @@ def test_concurrent_streams_default(member):
 def test_watches_of_a_stream(servers):
     """No limit in either: each of many is created, gets its event and can be cancelled."""
     count = 5000
+
+    def receive_all(connection, call, part):
+        received = 0
+        while received < count:
+            assert connection.wait(call.messages), f"received {received} of {count}"
+            for message in call.messages():
+                assert part in message
+                call.data = call.data[5 + len(message):]
+                received += 1
+
     for s in servers:
         with Connection(s.port) as c:
             call = c.open("/etcdserverpb.Watch/Watch")
             for _ in range(count):
                 c.send_message(call, field(1, field(1, b"w")))
-            assert c.wait(lambda: call.data.count(b"\x18\x01") >= count), s.program  # created = true
-            call.data = b""
+            receive_all(c, call, b"\x18\x01")  # created = true
             assert ask(s, KV + "Put", put("w", 1)) == (OK, "")
-            events = b"\x0a\x01w"  # each has the key
-            assert c.wait(lambda: call.data.count(events) >= count), (s.program, call.data.count(events))
+            receive_all(c, call, b"\x0a\x01w")  # each event has the key
 
 
 def test_header_bytes(servers):
