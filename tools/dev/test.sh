@@ -256,7 +256,6 @@ test_external() {
   interop_jobs
   console_jobs pages_test
   memory_jobs --short
-  heavy_jobs --short
   swap_jobs --short
   pytest_job migration e2e/replication/{etcd,apiserver,primaries}_test.py
   histories_jobs
@@ -271,6 +270,9 @@ test_external() {
   docs_jobs
   charts_jobs
   run_jobs "$jobs_side_by_side"
+  # The members must write hundreds of megabytes within their request timeout, so this suite runs alone.
+  heavy_jobs --short
+  run_jobs 1
 }
 both_conformances() {
   test_conformance --short
