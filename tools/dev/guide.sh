@@ -21,6 +21,5 @@ docs_jobs() {
   local variables=("PATH=$guide_kubectl_dir:$PATH" "ETCD_BIN=$(etcd_bin_dir)" "VERSITYGW_BIN=$(module_dir versitygw)")
   pytest_job docs "${variables[@]}" -n 3 e2e/docs "$@"
   [ $# = 0 ] || return 0
-  pytest_job docs-bench bench/
   job docs-load "$root/e2e/docs/load_test.sh"
 }

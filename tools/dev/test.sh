@@ -163,6 +163,7 @@ test_docs() {
   say "Documents"
   docs_setup
   docs_jobs "$@"
+  [ $# -gt 0 ] || bench_jobs
   run_jobs "$jobs_side_by_side"
 }
 
@@ -180,6 +181,7 @@ test_upgrade() {
 }
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
+bench_jobs() { pytest_job docs-bench bench/; }
 cluster_jobs() { pytest_job cluster e2e/cluster/{audit,cluster,compression,http_access,io_threads,limits,lock}_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
@@ -270,8 +272,9 @@ test_external() {
   docs_jobs
   charts_jobs
   run_jobs "$jobs_side_by_side"
-  # The members must write hundreds of megabytes within their request timeout, so this suite runs alone.
+  # These suites run alone, because their bursts of large writes and TLS handshakes must end within the product's timeouts.
   heavy_jobs --short
+  bench_jobs
   run_jobs 1
 }
 both_conformances() {
