@@ -231,6 +231,15 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
     if (replica_.transport->responsive(remote.from)) return {Refusal::kOldStart, other + " is running and connected"};
     return {Refusal::kUnknown, "the connection to " + other + " has not timed out yet"};
   }
+  // Release 0aa57c2 sends only a counter. A delayed handshake of a process that has exited must be refused here, or its
+  // successor would be taken for a stale copy.
+  uint64_t& newest = incarnations_[remote.from];
+  newest = std::max(newest, known.store == remote.store ? known.incarnation : 0);
+  if (remote.starts.own.empty() && remote.start_counter < newest)
+    return {Refusal::kOldStart,
+            "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
+            "it run alongside the original"};
+  newest = std::max(newest, remote.start_counter);
   const state::History local = histories_.history();
   std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
@@ -240,14 +249,6 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
   if (!forgotten || !difference)
     replica_.start_guard->on_peer_starts(remote.from, remote.start_counter, remote.starts, publisher_.published());
   histories_.set_difference(remote.from, difference);
-  if (!remote.starts.own.empty()) return {};
-  uint64_t& newest = incarnations_[remote.from];
-  newest = std::max(newest, known.store == remote.store ? known.incarnation : 0);
-  if (remote.start_counter < newest)
-    return {Refusal::kOldStart,
-            "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
-            "it run alongside the original"};
-  newest = std::max(newest, remote.start_counter);
   return {};
 }
 

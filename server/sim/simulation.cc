@@ -436,7 +436,14 @@ class Simulation {
       }
       return true;
     };
-    if (!wait(60 * kSecond, leases_over)) wrong("unrenewed leases did not expire");
+    if (!wait(60 * kSecond, leases_over)) {
+      std::string remaining;
+      for (size_t m = 0; m < kMembers; ++m)
+        if (const node::Node* node = cluster_.node(m))
+          for (const auto& lease : node->keyspace().leases())
+            remaining += "; " + Cluster::name(m) + " has lease " + std::to_string(lease.id);
+      wrong("unrenewed leases did not expire" + remaining);
+    }
     auto agreed = [&] {
       const node::Node* first = nullptr;
       for (size_t m = 0; m < kMembers; ++m) {
