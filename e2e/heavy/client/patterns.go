@@ -14,7 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 const (
@@ -325,5 +327,11 @@ func keepAliveSlowly(r *run, lease clientv3.LeaseID) error {
 		return err
 	}
 	time.Sleep(20 * time.Millisecond)
-	return stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)})
+	if err = stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}); err != nil {
+		return err
+	}
+	if _, err = stream.Recv(); status.Code(err) == codes.Unavailable {
+		return nil
+	}
+	return err
 }
