@@ -112,5 +112,24 @@ TEST(FeatureLevel, AnOlderReleaseIsRejectedByItsPeers) {
   EXPECT_TRUE(r.cluster.put(0, "a", "1").is_ok());
 }
 
+// The running process could not apply the level that a rejected process with the same member ID supports.
+TEST(FeatureLevel, ARejectedProcessDoesNotRaiseTheLevel) {
+  constexpr size_t kDuplicate = 3;
+  for (size_t older = 0; older < 3; ++older) {
+    TestCluster cluster(4, [&](size_t member, Config& config) {
+      config.initial_cluster.erase("m4");
+      if (member == older) config.feature_level = state::kLevelNewest - 1;
+      if (member == kDuplicate) config.name = "m" + std::to_string(older + 1);
+    });
+    for (size_t member = 0; member < 3; ++member) cluster.start(member);
+    cluster.run_for(10 * io::kSecond);
+    ASSERT_TRUE(cluster.make_leader((older + 1) % 3));
+    cluster.start(kDuplicate);
+    cluster.run_for(10 * io::kSecond);
+    ASSERT_TRUE(cluster.put(older, "a", "1").is_ok());
+    EXPECT_EQ(cluster.node(older).state().feature_level(), state::kLevelNewest - 1);
+  }
+}
+
 }  // namespace
 }  // namespace fairlead::node

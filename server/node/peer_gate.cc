@@ -16,6 +16,10 @@ constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between identical reje
 // The longest time after a process has died at which its successor can still be told that it is running.
 constexpr io::Nanos kDuplicateTimeout = peer::kRecentPing + peer::kHandshakeTimeout;
 
+uint32_t feature_level_of(const peer::Hello& hello) {
+  return static_cast<uint32_t>(std::min<uint64_t>(hello.features, UINT32_MAX));
+}
+
 }  // namespace
 
 void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snapshot_channel,
@@ -158,13 +162,15 @@ peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   auto it = all.find(remote.from);
   if (it == all.end() && !needs_unknown_peer(remote, all))
     return {Refusal::kUnknown, "member " + hex(remote.from.value) + " is not yet in the peer's member list"};
-  versions_.on_hello(remote.from, static_cast<uint32_t>(std::min<uint64_t>(remote.features, UINT32_MAX)));
   if (remote.features < versions_.required_level())
     return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
                                   ", but the binary of member " + hex(remote.from.value) +
                                   " supports protocol versions (feature levels) up to " +
                                   std::to_string(remote.features) + ": start it with the release of the other members"};
-  if (PLANTED(kAmnesiacVoter)) return {};
+  if (PLANTED(kAmnesiacVoter)) {
+    versions_.on_hello(remote.from, feature_level_of(remote));
+    return {};
+  }
   if (it != all.end()) return validate_incarnation(remote, it->second);
   // The peer may be left over from a former cluster with the same IDs, so it must not mark any member as stale.
   peer::Hello unknown = remote;
@@ -219,11 +225,6 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
                                    " has already been bootstrapped: it previously used another data directory, so it "
                                    "cannot rejoin without its Raft log; remove it and add it again as a new member"};
   if (peer::Verdict restore = validate_restore(remote); restore.refusal != Refusal::kNone) return restore;
-  unrestored_peers_.erase(remote.from);
-  if (const state::Provenance& own = replica_.state().provenance();
-      own.restored_hash != 0 && remote.restored_hash == 0 && remote.restored_revision != 0 &&
-      remote.restored_revision < own.restored_revision)
-    unrestored_peers_.insert(remote.from);
   // The connected process keeps its place for as long as it responds.
   if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun)) {
     const std::string other = "another process of member " + hex(remote.from.value);
@@ -240,6 +241,13 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
             "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
             "it run alongside the original"};
   newest = std::max(newest, remote.start_counter);
+  // The handshake is accepted. A rejected process may differ from the connected one in its release and its data.
+  versions_.on_hello(remote.from, feature_level_of(remote));
+  unrestored_peers_.erase(remote.from);
+  if (const state::Provenance& own = replica_.state().provenance();
+      own.restored_hash != 0 && remote.restored_hash == 0 && remote.restored_revision != 0 &&
+      remote.restored_revision < own.restored_revision)
+    unrestored_peers_.insert(remote.from);
   const state::History local = histories_.history();
   std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may

@@ -64,7 +64,7 @@ class PeerGate {
   io::Nanos started_at_ = replica_.now();
   std::set<MemberId> unrestored_peers_;  // They lacked the data that this member was restored from when they connected.
   std::map<MemberId, StoreId> logged_stores_;  // each member's data directory ID, from appended Raft log entries
-  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of each peer whose release lacks send_starts()
+  std::map<MemberId, uint64_t> incarnations_;  // the latest incarnation of each peer
   std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // the time of the first refusal, per peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };
