@@ -18,6 +18,7 @@ start etcd "$store_program" --name store --data-dir "$state_dir/etcd" --log-leve
   --listen-peer-urls "http://127.0.0.1:$etcd_peer_port" \
   --initial-advertise-peer-urls "http://127.0.0.1:$etcd_peer_port" \
   --initial-cluster "store=http://127.0.0.1:$etcd_peer_port" "${no_sync[@]}"
+# The test of the operator's roles reads the audit log of all scenarios, which is about 400 MB.
 start apiserver "$kube_bin/kube-apiserver" --bind-address="$host_ip" --secure-port=6443 --advertise-address="$host_ip" \
   --etcd-servers="http://127.0.0.1:$etcd_port" --service-cluster-ip-range="$service_cidr" \
   --client-ca-file="$pki/ca.crt" --tls-cert-file="$pki/apiserver.crt" --tls-private-key-file="$pki/apiserver.key" \
@@ -27,7 +28,7 @@ start apiserver "$kube_bin/kube-apiserver" --bind-address="$host_ip" --secure-po
   --service-account-issuer=https://kubernetes.default.svc --authorization-mode=Node,RBAC \
   --kubelet-preferred-address-types=InternalIP --allow-privileged=true \
   --endpoint-reconciler-type=master-count --cert-dir="$run" \
-  --audit-policy-file="$root/e2e/kube/audit.yaml" --audit-log-path="$logs/audit.log" --audit-log-maxsize=100 --audit-log-maxbackup=2
+  --audit-policy-file="$root/e2e/kube/audit.yaml" --audit-log-path="$logs/audit.log" --audit-log-maxsize=100 --audit-log-maxbackup=20
 wait_for 300 "the API server" "$kube_bin/kubectl" --kubeconfig "$admin_kubeconfig" get --raw /readyz
 # Volumes are folders that it makes, and belong to its user. So it runs as that of our servers' pods, and may still read root's files.
 start controller-manager setpriv --reuid=65532 --regid=65532 --clear-groups --inh-caps=+dac_override --ambient-caps=+dac_override \
