@@ -230,7 +230,8 @@ def test_limits_and_audit_log(start, work):
     (limits := work / "limits.yaml").write_text("quotas: [{prefix: a, keys: 1}]")
     job = start("etcd-shared", size=1, flags=["--fairlead-limits-file", limits, "--fairlead-audit-log", work / "audit/log"])
     limits.write_text("quotas: [")
-    (work / "audit").rename(work / "moved")
+    (work / "directory").symlink_to(work)
+    (work / "directory").replace(work / "audit/log")  # The member would create a missing file or directory again.
     job.members[0].put("a", "")
     job.expect(("FairleadQuotaAlmostFull", "warning"), ("FairleadLimitsFileInvalid", "warning"), ("FairleadAuditLogFailing", "critical"))
 
