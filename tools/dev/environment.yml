@@ -16,6 +16,7 @@ dependencies:
   - python=3.12.15
   - pytest=9.1.1
   - pytest-xdist=3.8.0
+  - hpack=4.2.0
   - benchmark=1.9.5
   - cli11=2.7.2
   - cpp-httplib=0.43.2

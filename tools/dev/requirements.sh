@@ -14,7 +14,7 @@ if [ "$host_arch" = amd64 ]; then cross_arch=arm64 cross_cpu=aarch64; else cross
 declare -gA requirement_groups=(
   # environment.yml lists the same for conda-forge.
   [build]="@libraries g++ cmake make ninja-build ccache mold pkg-config protobuf-compiler protobuf-compiler-grpc python3 python3-pytest
-    python3-pytest-xdist ca-certificates curl openssl tzdata +node"
+    python3-pytest-xdist python3-hpack ca-certificates curl openssl tzdata +node"
   [libraries]="libnghttp2-dev $boost_package libcpp-httplib-dev libabsl-dev libprotobuf-dev libgrpc++-dev
     nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev libssl-dev
     libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libpugixml-dev libgtest-dev libbenchmark-dev"
@@ -27,7 +27,7 @@ declare -gA requirement_groups=(
   [browser]="@build chromium chromium-driver python3-selenium"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
   [kubernetes]="@e2e containerd runc containernetworking-plugins iptables nftables prometheus"
-  [interop]="@e2e dnsmasq-base etcd-client faketime fish nftables strace zsh zstd python3-grpcio python3-hpack python3-protobuf"
+  [interop]="@e2e dnsmasq-base etcd-client faketime fish nftables strace zsh zstd python3-grpcio python3-protobuf"
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
   # The documented commands run ./dev build and ./dev image in a network namespace, where nothing can be installed.
@@ -76,7 +76,7 @@ requirements_of() {
 
 test_requirements() {
   case ${1:-} in
-    '' | --seconds* | unit | sim | backup | cluster | local | long-running | dev) echo @build ;;
+    '' | --seconds* | unit | sim | backup | cluster | local | long-running | dev | failpoints) echo @build ;;
     all | external) echo +root +history @interop @docs @browser @examples @v2_clients prometheus iptables ;;
     --sanitize*) echo @sanitizers ;;
     charts) if [ "$*" = 'charts --live' ]; then echo +root @kubernetes; else echo @e2e prometheus; fi ;;
@@ -94,7 +94,6 @@ test_requirements() {
     discovery) echo @build dnsmasq-base iproute2 ;;
     docs) echo @docs ;;
     examples) echo @examples ;;
-    failpoints) echo @build python3-hpack ;;
     fresh)
       echo +root +clone debootstrap
       [[ "$* " != *' conda '* ]] || echo +conda
@@ -102,7 +101,7 @@ test_requirements() {
     heavy) echo +root @interop ;;
     histories) echo @build faketime ;;
     matrix) echo @build libjemalloc2 ;;
-    memory) echo +root @build python3-hpack ;;
+    memory) echo +root @build ;;
     released) echo @build iproute2 python3-yaml ;;
     replication | io-threads) echo +history @interop ;;
     soak) echo @e2e ;;
