@@ -12,8 +12,8 @@ using Kind = state::MemberChange::Kind;
 Guests::Guests(Cluster* cluster, Counters* counters, bool invited)
     : cluster_(cluster), counters_(counters), prng_(cluster->prng().fork(71)), invited_(invited) {
   cluster_->on_received = [this](const node::Node& by, const raft::Message& message) {
-    const std::vector<MemberId>& removed = by.state().removed();
-    if (std::binary_search(removed.begin(), removed.end(), message.from))
+    // A message can arrive together with the end of a handshake. The member then drops the connection without reading it.
+    if (by.state().is_removed(message.from) && by.transport().connected(message.from))
       on_wrong("a removed member sent a message: " + raft::to_string(message));
   };
 }
