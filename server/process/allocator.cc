@@ -61,8 +61,9 @@ constexpr size_t kPopulatedBytesMax = 320 << 10;
 // One system call costs less than a fault for each page. It fails before Linux 5.14, which does no harm.
 void populate(void* memory, size_t bytes) {
   constexpr uintptr_t kPageBytes = 4096;
+  constexpr int kPopulateWrite = 23;  // MADV_POPULATE_WRITE, which the headers of glibc 2.28 lack
   const uintptr_t offset = reinterpret_cast<uintptr_t>(memory) % kPageBytes;
-  madvise(static_cast<char*>(memory) - offset, offset + bytes, MADV_POPULATE_WRITE);
+  madvise(static_cast<char*>(memory) - offset, offset + bytes, kPopulateWrite);
 }
 
 [[gnu::noinline]] void* allocate_large(size_t bytes) {
