@@ -62,7 +62,7 @@ MASKS = [
     (re.compile(rb"(took = |took |\"took\":\")[0-9.a-z\xc2\xb5m]+"), rb"\1TOOK"),
     (re.compile(rb"\"Took\" : \S+"), b"TOOK"),
     (re.compile(rb"127\.0\.0\.1:[1-9][0-9]{3,5}"), b"ADDRESS"),
-    (re.compile(rb"\b[0-9a-f]{15,16}\b"), b"ID"),
+    (re.compile(rb"\b[0-9a-f]{12,16}\b"), b"ID"),  # IDs are printed without leading zeros, so 1 in 256 has fewer than 15 digits.
     (re.compile(rb"\b[0-9]{16,20}\b"), b"ID"),
     (re.compile(rb"(\"cluster_id\"|\"member_id\"|\"ID\"|\"leader\"|\"memberID\"):(\"[0-9a-f]+\"|[0-9]+)"), rb"\1:ID"),
     (re.compile(rb"(ClusterID|MemberID|Leader|ID)\" : \S+"), rb"\1 ID"),
