@@ -20,5 +20,5 @@ verb_sim() {
   build_programs fairlead-sim
   [ $# -gt 0 ] || set -- --seeds 200
   say "fairlead-sim $*"
-  "$bin_dir/fairlead-sim" "$@"
+  "$bin_dir/fairlead-sim" --jobs "$jobs" "$@" # A later --jobs takes precedence.
 }
