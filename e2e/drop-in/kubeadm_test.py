@@ -217,12 +217,13 @@ def test_the_rollback_of_kubeadm_on_the_second_node(images, work):
         wait_for("Fairlead's quorum", lambda: re.search('"fairlead".*ready to serve', first.etcd_log()), LONG)
         wait_for("a write", lambda: cluster.etcdctl("put", "/written-on-fairlead", "yes"))
         upgrade.wait_for_log("Etcd data rollback successful", seconds=LONG)
+        # If the new pod did start, kubeadm restores the manifest after the data instead of before it.
+        wait_for("etcd's manifest", lambda: image_of(ETCD) in second.manifest.read_text(), LONG)
         upgrade.kill()  # It would wait for etcd for some more minutes, and then fail.
         run("ip", "link", "set", f"fl-{third.name}", "up")
 
         # This version of kubeadm copies its backup into a subdirectory, so the placeholder stays and etcd fails.
-        assert image_of(ETCD) in second.manifest.read_text()
-        assert "failed to open database" in second.etcd_log()
+        wait_for("etcd's failure", lambda: "failed to open database" in second.etcd_log(), LONG)
         for node in (second, third):
             node.set_image(FAIRLEAD)
         for node in cluster.nodes:
