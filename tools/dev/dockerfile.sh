@@ -32,6 +32,8 @@ debian_base() {
   container=$(buildah_here from scratch)
   buildah_here add -q "$container" "$debian_archive" / >/dev/null
   buildah_here config --cmd bash --env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$container"
+  # ccache hashes LANG, so the build must have the same value to use this machine's cache.
+  [ -z "${LANG:-}" ] || buildah_here config --env "LANG=$LANG" "$container"
   buildah_here commit -q "$container" "localhost/debian:$debian_suite-slim" >/dev/null
   buildah_here rm "$container" >/dev/null
 }
