@@ -60,7 +60,11 @@ class FileSystem:
 
     def add_libraries(self, program: Path, preload: str = "") -> None:
         variables = ["LD_TRACE_LOADED_OBJECTS=1", f"LD_PRELOAD={preload}"]  # as ldd does
-        prefix = [f"qemu-{self.cpu}", "-L", str(self.sysroots[0]), "-E", ",".join(variables)] if self.cpu else ["env", *variables]
+        prefix = ["env", *variables]
+        if self.cpu:
+            # A tool such as bash needs the libraries that were unpacked with it.
+            sysroot = next((root for root in self.sysroots if program.is_relative_to(root)), self.sysroots[0])
+            prefix = [f"qemu-{self.cpu}", "-L", str(sysroot), "-E", ",".join(variables)]
         trace = subprocess.run([*prefix, str(program), "--help"], capture_output=True, text=True)
         libraries = dict(re.findall(r"^\t([^/\s]+) => (/.*) \(0x", trace.stdout, re.MULTILINE))
         if trace.returncode or "=> not found" in trace.stdout or (preload and preload not in libraries):
