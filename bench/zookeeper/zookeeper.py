@@ -29,6 +29,11 @@ SETTLE_SECONDS_MAX = 5
 IDLE_CORES = 0.05
 # The JVM is warm when its compiler takes less than this of ZooKeeper's CPU time in a pass over the loads.
 COMPILER_SHARE_WARM = 0.05
+ATTEMPTS_MAX = 3  # for a measurement in which ZooKeeper stalls
+
+
+class StallError(BenchError):
+    """A load completed no operation, although no request failed."""
 
 
 def cpu_seconds(pids: list[int]) -> float:
@@ -65,8 +70,10 @@ class Side:
         if done.returncode != 0:
             raise BenchError(f"{self.name}: {done.stderr.strip()}")
         row: Row = json.loads(done.stdout)
-        if row["errors"] or not row["operations"]:
+        if row["errors"]:
             raise BenchError(f"{self.name}: {row['operations']:.0f} operations, {row['errors']:.0f} errors: {row.get('first_error', '')}")
+        if not row["operations"]:
+            raise StallError(f"{self.name} completed no operation during the measurement")
         if mode != "read":
             self.finish_writes()
         self.settle()
@@ -125,13 +132,23 @@ def warm_up(zookeeper: Side, fairlead: Side, keys: int, seconds_max: float) -> f
     return took
 
 
+def measure_round(side: Side, load: Load, keys: int, seconds: float) -> Row:
+    """ZooKeeper 3.8.0 can stall for seconds while it has a single client. Such a measurement has no figures, so it is repeated."""
+    for _ in range(ATTEMPTS_MAX - 1 if side.name == report.THEM else 0):
+        try:
+            return side.measure(load, keys, seconds)
+        except StallError as error:
+            print(f"  {error}; repeating it", flush=True)
+    return side.measure(load, keys, seconds)
+
+
 def take_turns(sides: list[Side], args: argparse.Namespace) -> report.Rows:
     rows: report.Rows = {(load, side.name): [] for load in LOADS for side in sides}
     for number in range(args.rounds):
         print(f"round {number + 1} of {args.rounds}", flush=True)
         for load in LOADS:
             for side in sides if number % 2 == 0 else sides[::-1]:
-                row = side.measure(load, args.keys, args.seconds)
+                row = measure_round(side, load, args.keys, args.seconds)
                 rows[load, side.name].append(row)
                 print(
                     f"  {side.name:9} {load.name:11} {load.in_flight:3} in flight {row['rate']:9,.0f}/s"

@@ -2,6 +2,7 @@
 
 import os
 import time
+from unittest.mock import Mock
 
 import pytest
 import zookeeper
@@ -26,6 +27,26 @@ def test_an_expensive_round_counts_for_the_cpu_time():
 
 def test_the_clock_is_that_of_the_process():
     assert time.process_time() <= zookeeper.cpu_seconds([os.getpid()]) <= time.process_time()
+
+
+def side_with(name, *results):
+    side = Mock(measure=Mock(side_effect=results))
+    side.name = name
+    return side
+
+
+def test_a_measurement_in_which_zookeeper_stalls_is_repeated():
+    side = side_with(report.THEM, zookeeper.StallError(), zookeeper.StallError(), row(1, 5))
+    assert zookeeper.measure_round(side, report.LOADS[0], 10, 1) == row(1, 5)
+
+
+@pytest.mark.parametrize(
+    ("name", "errors"),
+    [(report.THEM, [zookeeper.StallError()] * 3), (report.THEM, [BenchError()]), (report.US, [zookeeper.StallError()])],
+)
+def test_a_lasting_stall_an_error_and_a_stall_of_fairlead_fail_the_run(name, errors):
+    with pytest.raises(BenchError):
+        zookeeper.measure_round(side_with(name, *errors, row(1, 5)), report.LOADS[0], 10, 1)
 
 
 def test_a_run_replaces_the_figures_of_the_one_before():
