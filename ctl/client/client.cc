@@ -48,10 +48,13 @@ using Clock = Deadline::clock;
 
 grpc::Status deadline_exceeded() { return {grpc::StatusCode::DEADLINE_EXCEEDED, "context deadline exceeded"}; }
 
-// gRPC takes deadlines by the wall clock.
+// gRPC takes deadlines by the wall clock, and rounds them up. A deadline that has just expired would start a timer,
+// which a fast reply can beat, so it is moved well into the past.
 std::chrono::system_clock::time_point wall_time(Deadline deadline) {
   using Wall = std::chrono::system_clock;
-  return deadline == Deadline::max() ? Wall::time_point::max() : Wall::now() + (deadline - Deadline::clock::now());
+  if (deadline == Deadline::max()) return Wall::time_point::max();
+  const Clock::duration left = deadline - Clock::now();
+  return Wall::now() + (left > Clock::duration::zero() ? left : -std::chrono::seconds(1));
 }
 
 // gRPC wants a root certificate even when it verifies nothing, and a bare machine has none. This one's key is dropped.

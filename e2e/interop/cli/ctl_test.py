@@ -2,6 +2,7 @@
 code after masking. The list of verbs is read from etcdctl's own help."""
 
 import base64
+import concurrent.futures
 import re
 import signal
 import subprocess
@@ -244,6 +245,19 @@ def test_timeouts(work, member, tools):
     code, _, error = call(tools["fairleadctl"], "get", "k", "--endpoints", "127.0.0.1:1,https://127.0.0.1:2", "--command-timeout", "1s")
     assert code == 1 and error.endswith(b"Error: context deadline exceeded\n"), error
     assert b"127.0.0.1:1: connection refused\nhttps://127.0.0.1:2: " in error, error
+
+
+@pytest.mark.parametrize("line", ["get k --stream", "snapshot save $FILE", "snapshot save --to $FILE"])
+def test_no_call_outruns_an_expired_deadline(work, member, line):
+    """The calls run in parallel, because a reply can win the race against gRPC's timer only while the CPUs are busy."""
+
+    def attempt(number):
+        words = line.replace("$FILE", str(work / f"saved{number}")).split()
+        return call(CTL, "--endpoints", member.address, "--command-timeout=0", *words)
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        for code, _, error in pool.map(attempt, range(100)):
+            assert code != 0 and b"deadline exceeded" in error, error
 
 
 def error_lines(tool, *words, stdin=""):
