@@ -109,6 +109,8 @@ class Client {
   }
 
   using Attempt = std::function<grpc::Status(const std::shared_ptr<grpc::Channel>&, grpc::ClientContext*)>;
+  // Like call(), for a call that needs more than one method of a stub, such as a stream. `call` may run several times.
+  grpc::Status attempt(const Attempt& call, bool idempotent, bool timed);
   // For small requests that are safe to repeat: an endpoint that does not answer quickly is skipped for the next.
   grpc::Status retry(Deadline until, const Attempt& call);
   // For some seconds, other endpoints are preferred to this one.
@@ -149,7 +151,6 @@ class Client {
   };
   // Empty if no endpoint was connected in time.
   std::optional<grpc::Status> call_endpoints(const Attempt& call, const Policy& policy);
-  grpc::Status attempt(const Attempt& call, bool idempotent, bool timed);
   // Which endpoint's turn it is, of those that are connected or connect in time; -1 where none does.
   int connected(Deadline until);
   grpc::Status log_in(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context, std::string* token);

@@ -69,14 +69,14 @@ void set_revisions(pb::RangeRequest& r, Context& c) {
 
 // The chunks of a RangeStream put together.
 grpc::Status range_stream(Client& client, const pb::RangeRequest& request, pb::RangeResponse* out) {
-  grpc::ClientContext context;
-  client.prepare(context, true);
-  auto channel = client.connected_channel();
-  if (!channel) return client.no_connection();
-  auto reader = pb::KV::NewStub(channel)->RangeStream(&context, request);
-  pb::RangeStreamResponse chunk;
-  while (reader->Read(&chunk)) out->MergeFrom(chunk.range_response());
-  return client.noted(reader->Finish());
+  const auto read = [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
+    out->Clear();  // An earlier attempt may have received some of the chunks.
+    auto reader = pb::KV::NewStub(channel)->RangeStream(context, request);
+    pb::RangeStreamResponse chunk;
+    while (reader->Read(&chunk)) out->MergeFrom(chunk.range_response());
+    return reader->Finish();
+  };
+  return client.attempt(read, /*idempotent=*/true, /*timed=*/true);
 }
 
 void get(Context& c) {

@@ -139,6 +139,7 @@ def test_calls_go_from_a_learner_to_a_voter(member, work):
     both = f"{learner.url},{member.url}"
     for _ in range(10):
         ctl(both, "put", "key", "value")
+        assert ctl(both, "get", "key", "--stream") == "key\nvalue\n"
         with running(command(both, "watch", "key", "--rev=1")) as watch:
             read_until(watch.stdout, "value")
     assert member.call("kv/range", {"key": b64("key")})["kvs"][0]["version"] == "10"

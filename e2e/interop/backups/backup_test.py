@@ -2,16 +2,12 @@
 
 Requires faketime and root."""
 
-import contextlib
 import gzip
 import json
 import os
 import re
 import secrets
 import shutil
-import socket
-import struct
-import threading
 import time
 from pathlib import Path
 
@@ -19,6 +15,7 @@ import pytest
 from backup_support import Bucket, fails, save, snapshot
 from ctl_support import CTL, ctl, start_in
 from harness import Member, Process, etcdctl, free_port, programs, run
+from resetting_proxy import ResettingProxy
 
 ID = "20\\d{6}T\\d{6}Z-r\\d+"
 
@@ -181,43 +178,8 @@ def test_private_ca(work, pki, source):
     snapshot("verify", "s3://backups/a", "--s3-ca-file", pki.issue("other").cert, env={**bucket.env, "SSL_CERT_DIR": system})
 
 
-class ResettingProxy:
-    """A TCP proxy that resets a connection once the client has sent 3 MiB, at most `limit` times."""
-
-    def __init__(self, bucket, limit=float("inf")):
-        self.target, self.limit, self.resets = bucket.port, limit, 0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.env = {**bucket.env, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.listener.getsockname()[1]}"}
-        threading.Thread(target=self.serve, daemon=True).start()
-
-    def serve(self):
-        with contextlib.suppress(OSError):
-            while True:
-                client = self.listener.accept()[0]
-                server = socket.create_connection(("127.0.0.1", self.target))
-                threading.Thread(target=self.copy, args=(server, client, False), daemon=True).start()
-                threading.Thread(target=self.copy, args=(client, server, True), daemon=True).start()
-
-    def copy(self, a, b, counted):
-        passed = 0
-        with contextlib.suppress(OSError):
-            while data := a.recv(65536):
-                passed += len(data)
-                if counted and passed > 3 << 20 and self.resets < self.limit:
-                    self.resets += 1
-                    return self.reset(a, b)
-                b.sendall(data)
-            b.shutdown(socket.SHUT_WR)
-        return None
-
-    @staticmethod
-    def reset(*sockets):
-        """Sends RST. After a FIN, the client might keep sending until its deadline."""
-        for s in sockets:
-            with contextlib.suppress(OSError):
-                s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-                s.shutdown(socket.SHUT_RD)
-                s.close()
+def through(proxy, bucket):
+    return {**bucket.env, "AWS_ENDPOINT_URL": proxy.url}
 
 
 def test_a_slow_store_that_refuses_checksum_headers(bucket, source):
@@ -277,18 +239,18 @@ def test_unreliable_store(bucket, source):
 
 
 def test_connection_reset_during_an_upload(work, bucket, source):
-    twice, always = ResettingProxy(bucket, 2), ResettingProxy(bucket)
+    twice, always = ResettingProxy(bucket.port, 2), ResettingProxy(bucket.port)
     with twice.listener, always.listener:
-        save(source, "s3://backups/a", env=twice.env)
+        save(source, "s3://backups/a", env=through(twice, bucket))
         assert twice.resets == 2
         snapshot("verify", "s3://backups/a", env=bucket.env)
-        save_fails(work, "Unreachable", source, "s3://backups/b", env=always.env)
+        save_fails(work, "Unreachable", source, "s3://backups/b", env=through(always, bucket))
     assert len(bucket.files()) == 2
 
 
 def test_killed_save_leaves_no_backup(work, bucket, source):
-    proxy = ResettingProxy(bucket)
-    with proxy.listener, Process(work / "save.log", CTL, "--endpoints", source.url, env=proxy.env) as process:
+    proxy = ResettingProxy(bucket.port)
+    with proxy.listener, Process(work / "save.log", CTL, "--endpoints", source.url, env=through(proxy, bucket)) as process:
         process.spawn("snapshot", "save", "--to", "s3://backups/a", "--name", "prod").wait_until("the first reset", lambda: proxy.resets)
     assert json.loads(snapshot("list", "s3://backups/a", "-w", "json", env=bucket.env).stdout) == {"backups": []}
     prune = ("prune", "s3://backups/a", "--name", "prod", "--keep-last", "1")

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 from ctl_support import CTL, FORMATS, commands, ctl
 from harness import TIMEOUT, Cluster, Member, Process, free_port, programs, run, wait_for
+from resetting_proxy import ResettingProxy
 
 ETCDCTL = programs.etcd("etcdctl")
 
@@ -258,6 +259,17 @@ def test_no_call_outruns_an_expired_deadline(work, member, line):
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         for code, _, error in pool.map(attempt, range(100)):
             assert code != 0 and b"deadline exceeded" in error, error
+
+
+def test_a_broken_range_stream_starts_again(member):
+    for number in range(12):
+        ctl(member, "put", f"key{number}", input="v" * 500_000)
+    proxy = ResettingProxy(member.port, 2, downloads=True)
+    with proxy.listener:
+        lines = ctl(proxy.url, "get", "--prefix", "key", "--stream").stdout.splitlines()
+    assert proxy.resets == 2
+    assert lines[::2] == sorted(f"key{number}" for number in range(12))
+    assert [len(value) for value in lines[1::2]] == [500_000] * 12
 
 
 def error_lines(tool, *words, stdin=""):
