@@ -48,8 +48,8 @@ set(folders
   server/io server/bolt server/storage
   server/tls server/net server/peer server/identity
   proto server/diagnosis
-  server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
-  server/node server/audit server/limits server/import server/discovery_service server/console server/member
+  server/gateway server/node server/telemetry server/api server/api_v2 server/discovery server/proxy
+  server/audit server/limits server/import server/discovery_service server/console server/member
   server/config server/bootstrap server/process server/failpoints server/sim server/main
   ctl/backup ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/replication ctl/verbs ctl/v2 ctl
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron

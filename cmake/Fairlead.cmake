@@ -6,6 +6,7 @@
 #   fairlead_benchmark(NAME SOURCES... DEPS...) a program that is built by name, or with FAIRLEAD_BENCHMARKS
 #   fairlead_fuzz(NAME SOURCES... DEPS...)      a fuzz target (fuzz/README.md); elsewhere a test over its corpus
 #   fairlead_precompile(NAME HEADER...)         headers that several translation units of a target share
+#   fairlead_reuse_headers(NAME OWNER)          uses those of OWNER, a dependency with the same compiler options
 #
 # Each SOURCES list is compiled as one translation unit, so its files must not define the same local name. The keyword may be
 # repeated. COLD_SOURCES is the same with less optimization, for code that does not run for each request or key.
@@ -78,7 +79,10 @@ function(fairlead_apply_profile target)
   if(own_headers OR NOT FAIRLEAD_PRECOMPILE OR NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     return()
   endif()
-  set(owner ${profile}_headers)
+  get_target_property(owner ${target} FAIRLEAD_HEADERS_OWNER)
+  if(NOT owner)
+    set(owner ${profile}_headers)
+  endif()
   if(NOT TARGET ${owner})
     file(CONFIGURE OUTPUT ${owner}.cc CONTENT "")
     add_library(${owner} OBJECT ${CMAKE_CURRENT_BINARY_DIR}/${owner}.cc)
@@ -161,6 +165,10 @@ function(fairlead_benchmark name)
   endif()
 endfunction()
 
+# `./dev test` builds only this target, and leaves out the tests with the label crash_matrix or fuzz.
+add_custom_target(unit_tests)
+add_custom_target(fuzz_tests)
+
 function(fairlead_test name)
   if(NOT FAIRLEAD_TESTS)
     return()
@@ -170,6 +178,7 @@ function(fairlead_test name)
   # One ctest entry a program: a thousand process starts cost more than they tell.
   add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,3000,300>)
+  add_dependencies(unit_tests ${name})
 endfunction()
 
 # Each file still names what it needs: the build for failpoints, which has only the server, is without this.
@@ -183,6 +192,10 @@ function(fairlead_precompile name)
   target_precompile_headers(${name} PRIVATE ${ARGN})
 endfunction()
 
+function(fairlead_reuse_headers name owner)
+  set_target_properties(${name} PROPERTIES FAIRLEAD_HEADERS_OWNER ${owner})
+endfunction()
+
 function(fairlead_fuzz name)
   set(target ${name}_fuzz)
   if(FAIRLEAD_FUZZ)
@@ -193,6 +206,7 @@ function(fairlead_fuzz name)
     fairlead_binary(${target} ${ARGN} DEPS fuzz_replay GTest::gtest)  # for the definitions of the precompiled header
     set_target_properties(${target} PROPERTIES FAIRLEAD_PROFILE test RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     add_test(NAME ${target}_corpus COMMAND ${target} ${CMAKE_SOURCE_DIR}/fuzz/corpus/${name})
-    set_tests_properties(${target}_corpus PROPERTIES TIMEOUT 120)
+    set_tests_properties(${target}_corpus PROPERTIES TIMEOUT 120 LABELS fuzz)
+    add_dependencies(fuzz_tests ${target})
   endif()
 endfunction()

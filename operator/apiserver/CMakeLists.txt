@@ -5,5 +5,4 @@ fairlead_library(fairlead_apiserver
 target_link_libraries(fairlead_apiserver PRIVATE Deps::httplib OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 
 fairlead_test(kube_contract_test SOURCES contract_test.cc DEPS fairlead_apiserver fairlead_kube)
-fairlead_test(kube_contract_watch_test SOURCES contract_watch_test.cc DEPS fairlead_apiserver fairlead_kube)
-fairlead_test(kube_http_test SOURCES http_test.cc DEPS fairlead_apiserver fairlead_kube OpenSSL::Crypto)
+fairlead_test(kube_watch_test SOURCES contract_watch_test.cc http_test.cc DEPS fairlead_apiserver fairlead_kube OpenSSL::Crypto)

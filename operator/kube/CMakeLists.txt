@@ -5,5 +5,5 @@ fairlead_library(fairlead_kube
   DEPS fairlead_base fairlead_http fairlead_x509 nlohmann_json::nlohmann_json)
 target_link_libraries(fairlead_kube PRIVATE Deps::yaml OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 
-fairlead_test(kube_test SOURCES kube_test.cc kubeconfig_test.cc machinery_test.cc subprocess_test.cc DEPS fairlead_kube)
-fairlead_test(kube_client_test SOURCES http_client_test.cc DEPS fairlead_kube)
+fairlead_test(kube_test SOURCES kube_test.cc kubeconfig_test.cc machinery_test.cc subprocess_test.cc http_client_test.cc
+  DEPS fairlead_kube)

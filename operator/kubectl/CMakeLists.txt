@@ -1,6 +1,6 @@
 fairlead_library(fairlead_kubectl
   COLD_SOURCES diagnosis.cc hibernate.cc redact.cc report.cc show.cc tar.cc target.cc tasks.cc terminal.cc ui.cc wait.cc
-  COLD_SOURCES console_proxy.cc
+    console_proxy.cc
   DEPS fairlead_crd fairlead_kube fairlead_http Deps::boost ZLIB::ZLIB)
 # Designated initializers leave the rest at its default on purpose.
 target_compile_options(fairlead_kubectl PRIVATE -Wno-missing-field-initializers)

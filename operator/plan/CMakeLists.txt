@@ -12,3 +12,6 @@ if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_plan_worlds COLD_SOURCES world_for_test.cc DEPS fairlead_plan_testing GTest::gtest)
 endif()
 fairlead_test(plan_test SOURCES backups_test.cc conditions_test.cc plan_test.cc property_test.cc DEPS fairlead_plan_worlds)
+if(FAIRLEAD_TESTS)
+  set_tests_properties(plan_test PROPERTIES COST 100)  # ctest starts the longest tests first.
+endif()

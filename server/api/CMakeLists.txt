@@ -5,6 +5,7 @@ fairlead_library(fairlead_api
   COLD_SOURCES debug_endpoints.cc local_logins.cc peer_endpoints.cc reflection.cc downgrade.cc members.cc replication.cc
   DEPS fairlead_base fairlead_proto fairlead_net fairlead_node fairlead_import nlohmann_json::nlohmann_json fairlead_identity
     fairlead_audit fairlead_limits fairlead_gateway fairlead_telemetry OpenSSL::Crypto)
+fairlead_reuse_headers(fairlead_api fairlead_node)
 fairlead_test(api_test
   SOURCES identity_test.cc jwt_test.cc kv_codec_test.cc probe_test.cc requests_test.cc
   SOURCES auth_test.cc

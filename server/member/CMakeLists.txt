@@ -1,4 +1,5 @@
 fairlead_library(fairlead_server_member SOURCES connection_budget.cc listeners.cc member.cc primary_gate.cc response_budget.cc root_password.cc
   DEPS fairlead_base fairlead_api fairlead_api_v2 fairlead_console fairlead_discovery_service fairlead_identity fairlead_limits fairlead_net fairlead_node fairlead_tls)
+fairlead_reuse_headers(fairlead_server_member fairlead_node)
 fairlead_test(server_member_test SOURCES member_test.cc response_budget_test.cc DEPS fairlead_server_member fairlead_io_sim)
 fairlead_test(discovery_service_test SOURCES discovery_service_test.cc DEPS fairlead_server_member fairlead_io_sim)

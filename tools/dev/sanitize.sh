@@ -11,8 +11,8 @@
 # asan: every unit test of the tree but these. The operator's whole matrix is one thread of plain code, an hour there.
 sanitize_asan_without='operator_crash_matrix_test'
 # tsan: what has threads, or hands work to a worker.
-sanitize_tsan_tests=(io_real_test storage_real_disk_test net_test net_threads_test node_test api_test import_test discovery_test
-  kube_test kube_http_test controller_test)
+sanitize_tsan_tests=(io_real_test storage_test net_test node_test api_test import_test discovery_test kube_test kube_watch_test
+  controller_test)
 sanitize_seeds=40
 
 # sanitize_reports NAME: how many findings there are; shows the beginning of each.
