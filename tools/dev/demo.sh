@@ -124,6 +124,7 @@ next_steps() {
   fi
   echo "   1. $prefix get flc,flm,pods,pvc    # includes the volumes that a restore keeps"
   echo "   2. $prefix exec svc/$cluster-client -- etcdctl put color blue"
+  echo "      $prefix exec svc/$cluster-client -- etcdctl get color"
   echo "   3. $prefix delete pod $(leader_pod) && $prefix get flc demo -w"
   echo
   echo "   Console:    $console"

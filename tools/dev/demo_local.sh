@@ -100,7 +100,8 @@ local_next_steps() {
   say "The cluster keeps running. Things to try:"
   echo
   printf '   source %q\n' "$local_dir/node/clients/demo.default.env"
-  printf '   %q put color blue\n\n' "$bin_dir/fairleadctl"
+  printf '   %q put color blue\n' "$bin_dir/fairleadctl"
+  printf '   %q get color\n\n' "$bin_dir/fairleadctl"
   echo "   kubectl --server $local_url get flc,flm,pods"
   echo "   kubectl --server $local_url scale flc/demo --replicas=5"
   echo
@@ -109,13 +110,16 @@ local_next_steps() {
 }
 
 run_local_demo() {
-  local begin member
+  local begin member plugin_build=''
+  ! local_is_running || fail "the local demo is already running" "./dev demo --local down removes it"
   if has_read_only_build; then
     note "you cannot write to $root/build, so its programs are used as they are"
   else
-    build_programs
+    build_programs fairlead fairleadctl fairlead-operator
+    # Only the last step needs the plugin, and the steps before it mostly wait.
+    compile "$root/build" bin/kubectl-fairlead >/dev/null &
+    plugin_build=$!
   fi
-  ! local_is_running || fail "the local demo is already running" "./dev demo --local down removes it"
   local_down
   trap 'local_down; exit 130' INT TERM
 
@@ -137,6 +141,7 @@ run_local_demo() {
     local_fail "the healed cluster does not serve a put and a get"
   note "the healed cluster served a put and a get"
   local_undo_mistake
+  [ -z "$plugin_build" ] || wait "$plugin_build" || local_fail "kubectl-fairlead could not be built"
   local_start_console
   local_next_steps
 }
