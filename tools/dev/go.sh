@@ -30,6 +30,8 @@ helm_ldflags() {
 # module MODULE: sets module_packages (import paths), module_names (file names), module_flags.
 module() {
   module_flags=(-trimpath)
+  # Without inlining and debug information, a program compiles a third faster. etcd is benchmarked, so it is built as released.
+  [[ $1 == etcd* ]] || module_flags+=("-gcflags=all=-l -dwarf=false" -gcflags=std=)
   case $1 in
     kubernetes)
       module_names=(kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl)
@@ -122,7 +124,7 @@ go_programs() {
     module "$m"
     for i in "${!module_names[@]}"; do
       once "$dir/${module_names[i]}" "$m: ${module_names[i]}" \
-        go build -C "$go_modules/$m" -v "${module_flags[@]}" -o "$dir/${module_names[i]}.new" "${module_packages[i]}"
+        env GOGC=400 go build -C "$go_modules/$m" -v "${module_flags[@]}" -o "$dir/${module_names[i]}.new" "${module_packages[i]}"
     done
   done
 }
