@@ -12,7 +12,7 @@ prepare() {
   [ -n "$requirements" ] || return 0
   # shellcheck disable=SC2086 # a list of words
   requirements=$(expand_requirements $requirements | sort -u)
-  choose_toolchain
+  if has_line -x ninja-build <<<"$requirements"; then choose_toolchain --build; else choose_toolchain; fi
   for item in $requirements; do
     case $item in
       +root) need_root "./dev $*" ;;
@@ -53,7 +53,7 @@ need_commit() {
 need_version() {
   local program=$1 want=$2 have
   have=$("$program" --version 2>&1 | grep -oE '[0-9]+\.[0-9]+' | sed -n 1p) || true
-  printf '%s\n' "$want" "$have" | sort -CV ||
+  is_at_least "$have" "$want" ||
     fail "$program $want or later is needed, and this is ${have:-unknown}" "put a newer one into PATH"
 }
 
@@ -100,15 +100,22 @@ retry_while_apt_is_locked() {
   return "$code"
 }
 
+# Updates apt's package lists, at most once in a run.
+update_package_lists() {
+  [ -z "${package_lists_updated:-}" ] || return 0
+  retry_while_apt_is_locked quietly "package lists" "$log_dir/apt-update.log" \
+    env LC_ALL=C apt-get -q -o Acquire::Retries=1 -o Acquire::http::Timeout=10 update ||
+    fail "apt-get update failed" "check the network connection"
+  package_lists_updated=1
+}
+
 install_packages() {
   local missing
   mapfile -t missing < <(missing_packages "$@") # the previous holder of the lock may have installed them
   [ ${#missing[@]} -gt 0 ] || return 0
   say "Installing Debian packages: ${missing[*]}"
   export DEBIAN_FRONTEND=noninteractive
-  retry_while_apt_is_locked quietly "package lists" "$log_dir/apt-update.log" \
-    env LC_ALL=C apt-get -q -o Acquire::Retries=1 -o Acquire::http::Timeout=10 update ||
-    fail "apt-get update failed" "check the network connection"
+  update_package_lists
   ! retry_while_apt_is_locked install_without_services "${missing[@]}" || return 0
   # apt-get update only warns about a source that it cannot reach.
   grep '^W: ' "$log_dir/apt-update.log" | sed 's/^/   | /' >&2 || true

@@ -19,7 +19,46 @@ conda_packages() {
 }
 
 has_build_packages() { [ -z "$(missing_packages "${build_packages[@]}" | grep -vx +node)" ] && command -v npm >/dev/null; }
+
+# The oldest supported versions of the packages that are too old in Debian 11 or Ubuntu 22.04. docs/platforms.md has the same list.
+minimum_versions=("g++=12" "cmake=3.22" "python3=3.11" "nodejs=18" "${boost_package:-libboost-dev}=1.81" "libcurl4-openssl-dev=7.85" "libssl-dev=3.0"
+  "nlohmann-json3-dev=3.11")
+
+# is_at_least VERSION MINIMUM
+is_at_least() { printf '%s\n' "$2" "$1" | sort -CV; }
+
+# The build uses the Node.js in PATH, which need not come from a package.
+installed_version() {
+  if [ "$1" = nodejs ] && command -v node >/dev/null; then
+    node --version | tr -d v
+  else
+    dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null | sed -n 's/^installed //p' | sed -n 1p
+  fi
+}
+available_version() { LC_ALL=C apt-cache policy "$1" 2>/dev/null | sed -n 's/^ *Candidate: \([0-9]\)/\1/p' | sed -n 1p; }
+
+# Sets outdated_packages to a list of what is too old for the build, whether it is installed or apt would install it.
+find_outdated_packages() {
+  local entry package version
+  outdated_packages=
+  for entry in "${minimum_versions[@]}"; do
+    package=${entry%=*}
+    version=$(installed_version "$package") || true
+    [ -n "$version" ] || version=$(available_version "$package") || true
+    if [ -z "$version" ] && [ "$(id -u)" = 0 ]; then
+      update_package_lists # A container image has none.
+      version=$(available_version "$package") || true
+    fi
+    # A version can have an epoch and a revision, as in 4:11.2.0-1ubuntu1. If it is unknown, the installation reports the reason.
+    version=${version#*:} version=${version%%[-+~]*}
+    [ -z "$version" ] || is_at_least "$version" "${entry#*=}" ||
+      outdated_packages+="${outdated_packages:+, }$package $version (needs ${entry#*=})"
+  done
+}
+
+# choose_toolchain [--build]: with --build, apt is chosen only if its packages are recent enough.
 choose_toolchain() {
+  local requested=${FAIRLEAD_TOOLCHAIN:-} advice="install micromamba (https://mamba.readthedocs.io) or conda, and run this command again"
   mapfile -t build_packages < <(expand_requirements @build)
   case ${FAIRLEAD_TOOLCHAIN:-} in
     apt) has_apt || fail "FAIRLEAD_TOOLCHAIN=apt needs Debian or Ubuntu" "use conda or system" ;;
@@ -36,6 +75,14 @@ choose_toolchain() {
     *) fail "unknown FAIRLEAD_TOOLCHAIN '$FAIRLEAD_TOOLCHAIN'" "valid values: apt, conda, system" ;;
   esac
   export FAIRLEAD_TOOLCHAIN
+  [ "$FAIRLEAD_TOOLCHAIN ${1:-}" = "apt --build" ] || return 0
+  find_outdated_packages
+  [ -n "$outdated_packages" ] || return 0
+  if has_conda; then advice="run this command again"; fi
+  [ -z "$requested" ] && has_conda || fail "this system's packages are too old to build Fairlead: $outdated_packages" \
+    "$advice with FAIRLEAD_TOOLCHAIN=conda, which takes the compiler and libraries from conda-forge"
+  note "using conda-forge, because this system's packages are too old: $outdated_packages"
+  FAIRLEAD_TOOLCHAIN=conda
 }
 
 # toolchain_provides PACKAGE: succeeds if the toolchain replaces this Debian package.
