@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # The tests build earlier releases, and the linters compare with the first one.
+          fetch-depth: 0 # The linters compare with the first release.
           persist-credentials: false
 
       - id: debian

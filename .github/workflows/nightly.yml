@@ -1,16 +1,27 @@
-# Runs each part of ./dev nightly as a job. ./dev tidy checks this workflow with actionlint, but it has not run on GitHub yet.
+# Runs each part of the daily tier, or of the release tier, as a job.
+# ./dev tidy checks this workflow with actionlint, but it has not run on GitHub yet.
 name: Nightly
 
 on:
   schedule:
     - cron: "17 1 * * *" # GitHub delays or drops runs that are scheduled at the full hour.
   workflow_dispatch:
+    inputs:
+      tier:
+        type: choice
+        options: [daily, release]
+        default: daily
+  workflow_call:
+    inputs:
+      tier:
+        type: string
+        required: true
 
 permissions:
   contents: read
 
 concurrency:
-  group: nightly-${{ github.ref }}
+  group: nightly-${{ inputs.tier || 'daily' }}-${{ github.ref }}
 
 defaults:
   run:
@@ -29,8 +40,12 @@ jobs:
 
       - id: list
         run: |
-          parts=$(./dev nightly --list | jq --raw-input --null-input --compact-output '[inputs]')
+          options=(--list)
+          [ "$TIER" = release ] || options+=(--daily)
+          parts=$(./dev nightly "${options[@]}" | jq --raw-input --null-input --compact-output '[inputs]')
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
+        env:
+          TIER: ${{ inputs.tier }}
 
   part:
     name: ${{ matrix.part }}
@@ -41,7 +56,7 @@ jobs:
       fail-fast: false
       max-parallel: 10 # This leaves runners for the gate.
       matrix:
-        # Jobs are created in the order of tools/dev/nightly.sh, which starts with the sanitizers.
+        # Jobs are created in the order of tools/dev/parts.sh.
         part: ${{ fromJSON(needs.list.outputs.parts) }}
     steps:
       - uses: actions/checkout@v6
@@ -68,7 +83,7 @@ jobs:
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
-          name: logs-${{ matrix.part }}
+          name: logs-nightly-${{ matrix.part }}
           path: build/log
           retention-days: 14
           overwrite: true

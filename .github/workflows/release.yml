@@ -40,6 +40,12 @@ jobs:
     needs: version
     uses: ./.github/workflows/gate.yml
 
+  nightly:
+    needs: version
+    uses: ./.github/workflows/nightly.yml
+    with:
+      tier: release
+
   package:
     needs: version
     runs-on: ubuntu-24.04
@@ -82,7 +88,7 @@ jobs:
 
   # Only this job can write. It builds nothing, and uses the runner's skopeo, helm and gh.
   publish:
-    needs: [gate, package]
+    needs: [gate, nightly, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

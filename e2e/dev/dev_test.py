@@ -5,38 +5,10 @@ import fcntl
 import os
 import re
 import shutil
-import subprocess
 
 import pytest
 from harness import ROOT, Process, is_alive
-
-USER = os.getuid() or 65534
-# These tests must not install another conda environment, so they use the active one as a system toolchain.
-USES_APT = os.environ.get("FAIRLEAD_TOOLCHAIN", "apt") == "apt"
-TOOLCHAIN = {"PATH": os.defpath} if USES_APT else {"PATH": os.environ["PATH"], "FAIRLEAD_TOOLCHAIN": "system", "FAIRLEAD_PYTHON": "python3"}
-PROJECT = """
-cmake_minimum_required(VERSION 3.22)
-project(small LANGUAGES CXX)
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-set(FAIRLEAD_UNITY ON)
-find_package(Threads)
-include(cmake/Fairlead.cmake)
-fairlead_binary(small SOURCES src/main.cc src/code.cc)
-"""
-
-
-def create_project(tree):
-    for name in ("tools/dev", "cmake", "packaging/image", "e2e/lib", "e2e/quickstart"):
-        shutil.copytree(ROOT / name, tree / name)
-    for name in ("dev", "CMakePresets.json", "pytest.ini", "conftest.py"):
-        shutil.copy(ROOT / name, tree)
-    (tree / "src").mkdir()
-    (tree / "CMakeLists.txt").write_text(PROJECT)
-    (tree / "src/main.cc").write_text("int code();\nint main() { return code(); }\n")
-    (tree / "src/code.cc").write_text("int code() { return 7; }\n")
-    for path in (tree, *tree.rglob("*")):
-        os.chown(path, USER, -1)
-    return tree
+from sample_project import PARTS, USER, USES_APT, create_project, error_of, run
 
 
 @pytest.fixture
@@ -44,28 +16,10 @@ def tree(work):
     return create_project(work)
 
 
-def run(tree, script):
-    return subprocess.run(
-        ["bash", "-ec", script],
-        cwd=tree,
-        user=USER,
-        capture_output=True,
-        text=True,
-        timeout=600,
-        env={"HOME": str(tree), "TMPDIR": str(tree), "root": str(tree), **TOOLCHAIN},
-    )
-
-
 def run_concurrently(tree, script, count):
     with concurrent.futures.ThreadPoolExecutor(count) as pool:
         for result in pool.map(lambda _: run(tree, script), range(count)):
             assert result.returncode == 0, result
-
-
-def error_of(tree, script):
-    result = run(tree, script)
-    assert result.returncode != 0, result
-    return result.stderr
 
 
 def test_concurrent_builds_compile_once_and_keep_their_logs(tree):
@@ -95,6 +49,10 @@ def test_unmet_requirements_and_typos_are_reported_before_the_build(tree):
         ("image --dockerfile", "needs root"),
         ("nightly seeds smoke", "needs root"),
         ("nightly sedes", "'sedes'"),
+        ("nightly --dayly", "unknown option '--dayly'"),
+        ("nightly --daily asan", "cannot be combined"),
+        ("nightly --since", "needs a commit"),
+        ("nightly --since HEAD", "needs a git clone"),
         ("test uint", "is unknown"),
         ("test --seconds soon", "whole number"),
     ):
@@ -142,7 +100,7 @@ def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree
     assert [item for item in requirements("test") if item.startswith("+")] == ["+node"]
     assert {"etcd-client", "dpkg-dev"} <= requirements("test all")
     suites = re.findall(r"^ {6}([a-z][\w-]+)", "".join(re.findall(r"^  test.*\n(?:   .*\n)*", run(tree, "./dev help").stdout, re.M)), re.M)
-    parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)
+    parts = [command for _, command in PARTS.values()]
     assert {"unit", "interop", "upgrade"} <= set(suites)
     assert len(parts) == len(run(tree, "./dev nightly --list").stdout.split()) > 0
     for command in [f"test {suite}" for suite in suites] + parts:
@@ -196,6 +154,36 @@ def test_other_errors_of_apt_are_reported_at_once(tree, apt_system):
     assert "Unable to locate package absent" in error_of(tree, f"{USE_PRIVATE_APT} install_packages absent")
 
 
+DEBIAN_12 = {"g++": "4:12.2.0-3", "nlohmann-json3-dev": "3.11.2-2", "libssl-dev": "3.0.17-1~deb12u2", "nodejs": "18.19.0+dfsg-6"}
+UBUNTU_22 = {"g++": "4:11.2.0-1ubuntu1", "nlohmann-json3-dev": "3.10.5-2", "libssl-dev": "3.0.2-0ubuntu1", "nodejs": "12.22.9~dfsg-1"}
+TOO_OLD = "too old.*: g[+]+ 11.2.0 [(]needs 12[)], nodejs 12.22.9 [(]needs 18[)], nlohmann-json3-dev 3.10.5 [(]needs 3.11[)]\n"
+
+
+def prepare_build(tree, versions, script):
+    """Prepares a build as root, on a system without any packages whose source offers these versions."""
+    entries = (f"Package: {name}\nVersion: {version}\nArchitecture: all\nFilename: none\nSize: 1\n" for name, version in versions.items())
+    (tree / "source/Packages").write_text("\n".join(entries))
+    fakes = "id() (echo 0); installed_version() (:); setup_packages() (echo installing from $FAIRLEAD_TOOLCHAIN; exit 1)"
+    return run(tree, f"{USE_PRIVATE_APT} {fakes}; {script}; prepare build")
+
+
+@pytest.mark.parametrize(("versions", "expected"), [(DEBIAN_12, "apt"), (UBUNTU_22, "conda"), ({}, "apt")])
+def test_conda_replaces_packages_that_are_too_old(tree, apt_system, versions, expected):
+    result = prepare_build(tree, versions, "has_conda() (true)")
+    assert f"installing from {expected}\n" in result.stdout, result
+    assert bool(re.search(TOO_OLD, result.stdout)) == (expected == "conda")
+
+
+@pytest.mark.parametrize(
+    ("script", "advice"),
+    [("has_conda() (false)", "install micromamba"), ("has_conda() (true); FAIRLEAD_TOOLCHAIN=apt", "  run this command again")],
+)
+def test_packages_that_are_too_old_are_reported_before_any_installation(tree, apt_system, script, advice):
+    result = prepare_build(tree, UBUNTU_22, script)
+    assert re.search(TOO_OLD, result.stderr) and advice in result.stderr and "FAIRLEAD_TOOLCHAIN=conda" in result.stderr, result
+    assert result.returncode == 1 and "installing" not in result.stdout
+
+
 @pytest.mark.parametrize(("cpus", "counts"), [(2, ["2"]), (3, ["2", "0"])])
 def test_the_io_threads_suite_sets_the_count(tree, cpus, counts):
     for suite in ("cluster", "replication"):
@@ -240,6 +228,18 @@ def test_failed_cases_and_commands_are_reported_on_stderr(tree):
     error = error_of(tree, begin + "job a counted case_failed 'wrong value'; job b echo crashed; run_jobs 2; print_score")
     assert "wrong value" in error and "crashed" in error, error
     assert "exited with code 3" in error_of(tree, begin + "sh -c 'exit 3'; true")
+
+
+def test_each_cpu_runs_one_cpu_bound_job_while_other_jobs_overlap(tree):
+    """The two busy jobs need the waiting one, which is added last, to finish. Each fails if the other holds the CPU."""
+    result = run(
+        tree,
+        """FAIRLEAD_JOBS=1; . tools/dev/common.sh; . tools/dev/side_by_side.sh; begin_run test
+        busy() { mkdir cpu && wait_for 60 'the waiting job' test -e started && sleep 1 && rmdir cpu && case_passed busy; }
+        waiting() { wait_for 60 'a busy job' test -e cpu && touch started && case_passed waiting; }
+        cpu_bound job a counted busy; cpu_bound job b counted busy; job c counted waiting; run_jobs 3; print_score""",
+    )
+    assert result.stdout.endswith("\n3 passed, 0 failed\n"), result
 
 
 def test_skipped_unit_tests_are_listed(tree):

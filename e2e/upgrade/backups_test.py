@@ -1,4 +1,4 @@
-"""Backups and standbys across the upgrade from the last release without ancestry, and the way back to that release and to etcd."""
+"""Backups and standbys across the upgrade from the releases that have them, and the way back to those releases and to etcd."""
 
 import itertools
 import json
@@ -7,17 +7,17 @@ import secrets
 import pytest
 from harness import Cluster, Member, Process, b64, programs, run, wait_for
 
-RELEASE = "b3cbb97"
+RELEASES = ["b3cbb97", "2f3848bf"]
 LEVEL_OF_ANCESTRY = 8
 NEW = programs.BIN
 numbers = itertools.count()
 
 
-@pytest.fixture(scope="module")
-def old():
-    """The directory with the programs of the release."""
-    programs.release(RELEASE, "fairleadctl")
-    return programs.release(RELEASE).parent
+@pytest.fixture(scope="module", params=RELEASES)
+def old(request):
+    """The directory with the programs of a release."""
+    programs.release(request.param, "fairleadctl")
+    return programs.release(request.param).parent
 
 
 def start(work, version, size=1):
@@ -222,10 +222,10 @@ def test_the_release_restores_new_backups(work, old, store, descendant):
     store.assert_restores(old, store.archive(NEW, descendant), store.archive(NEW, descendant))
 
 
-@pytest.mark.parametrize("version", [RELEASE, "3.5", "3.6", "3.7"])
-def test_the_release_and_etcd_restore_a_new_snapshot(work, old, descendant, version):
-    if version == RELEASE:
-        tool, server = old / "fairleadctl", old / "fairlead"
+@pytest.mark.parametrize("version", [*RELEASES, "3.5", "3.6", "3.7"])
+def test_the_release_and_etcd_restore_a_new_snapshot(work, descendant, version):
+    if version in RELEASES:
+        tool, server = programs.release(version, "fairleadctl"), programs.release(version)
     else:
         # The tests do not build etcdutl 3.6, so that of 3.7 restores the snapshot for etcd 3.6.
         tool, server = programs.etcd("etcdctl", "3.5") if version == "3.5" else programs.etcd("etcdutl"), programs.etcd(version=version)

@@ -11,7 +11,7 @@ host_arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 etcd_version=3.7.5
 kubernetes_version=1.37.3
 # Earlier releases. The current build must interoperate with their programs and read their data.
-released_commits=(0aa57c2 2119c7e b3cbb97)
+released_commits=(0aa57c2 2119c7e b3cbb97 2f3848bf)
 released_commit=${released_commits[0]}
 # The Go that setup.sh installs if the machine's is missing or too old.
 go_version=1.26.8
@@ -213,6 +213,12 @@ add_score() {
   line=${line#*, }
   failed=$((failed + ${line%% *}))
   [ "${line%% *}" = 0 ] || failures+="   in $1:"$'\n'$(grep -aE -m 60 '^ *(FAIL|\|) ' "$1" || tail -n 15 "$1")$'\n'
+}
+# add_command_score FILE EXIT_CODE: the same for a command, which can fail after it or one of its steps has printed a score.
+add_command_score() {
+  local failed_before=$failed
+  add_score "$1"
+  [ "$2" = 0 ] || [ "$failed" != "$failed_before" ] || case_failed "$(basename "$1"): exited with code $2"
 }
 # At the end of a run it first repeats the failures on standard error.
 print_score() {

@@ -1,7 +1,11 @@
-# ./dev fmt: formats the C++ and Python files that the linters cover.
+# ./dev fmt: formats the C++ and Python files that the linters cover. With --check, it only reports them.
 
 verb_fmt() {
-  [ $# = 0 ] || fail "./dev fmt takes no arguments"
+  [[ $* =~ ^(--check)?$ ]] || fail "'./dev fmt $*' is unknown" "./dev fmt [--check]"
   setup_lint
-  "$lint_python" -B "$root/tools/tidy/formatting.py" --write || fail "a file could not be formatted" "the reason is above"
+  if [ $# = 0 ]; then
+    "$lint_python" -B "$root/tools/tidy/formatting.py" --write || fail "a file could not be formatted" "the reason is above"
+  else
+    "$lint_python" -B "$root/tools/tidy/formatting.py" || fail "the files above are not formatted" "./dev fmt formats them"
+  fi
 }

@@ -10,7 +10,7 @@ Start here:
   demo                  the same on a Kubernetes that it starts; needs root                 15 min, 95 s
   demo [--local] down   stop and remove the demo                                            5 s
   build                 build the programs into build/bin                                   8 min, 1 s
-  test                  run the tests that need only the build                              19 min, 4 min
+  test                  run the tests that need only the build                              17 min, 4 min
   test cluster [NAME]   run one suite, or those of its tests whose name contains NAME       20 s
   fmt                   format your change                                                  5 s
   tidy                  lint your change                                                    20 min, 1 min
@@ -30,22 +30,27 @@ Demos:
       down              stop and remove the demo                                            5 s
 
 Formatting and linting:
-  fmt                   format the C++ and Python files that the linters cover              5 s
+  fmt [--check]         format the C++ and Python files that the linters cover              5 s
   tidy                  check layers, purity, file sizes, scripts and GitHub workflows;
                         lint new files, and fail if one of them is not formatted            20 min, 1 min
 
-Running many suites:
-  test [--seconds S]    run unit, sim (30 s), cluster, long-running, backup, local and dev;
-                        needs only the build packages; prints "N passed, N failed"          19 min, 4 min
-      all               the above, external and io-threads
+Running many suites (e2e/testing.md describes the tiers; .ci/run is the gate):
+  test [--seconds S]    the first run: unit tests, the simulator with fixed seeds (or new
+                        ones for S seconds), cluster, long-running, backup, local and dev   17 min, 4 min
+      samples           the gate's part of other suites: released, charts, fuzz corpora,
+                        and samples of commands, discovery, histories, io-threads and docs  8 min, 3 min
       external          suites that need third-party programs, git history or root: interop,
                         docs, examples, charts, released, and samples of the long suites    45 min, 12 min
-  nightly [PART ...]    run all suites, including those too slow for every change           15 h
-      --list            print the names of the parts
+      all               the first run with all of unit and sim, external and io-threads
+  nightly [PART ...]    the release tier: all suites, or the named parts                    15 h
+      --daily           only the daily tier
+      --since COMMIT    only the parts that the changes since COMMIT can affect
+      --resume          skip the parts that have passed on the same sources
+      --list            print the names of the selected parts
 
 Testing the server and its tools:
   test
-      unit              unit and interaction tests                                          3 min
+      unit              unit tests, the fuzz corpora, and a sample of the crash matrix      6 min
       cluster [NAME]    three members with TLS: watch, lease, v2, backup and restore        20 s
       long-running [NAME]
                         lock, elect, watch and make-mirror under faults                     1 min

@@ -104,6 +104,7 @@ test_requirements() {
     memory) echo +root @build ;;
     released) echo @build iproute2 python3-yaml ;;
     replication | io-threads) echo +history @interop ;;
+    samples) echo +clone @examples dnsmasq-base faketime prometheus ;;
     soak) echo @e2e ;;
     swap) echo +root +history @e2e iptables strace ;;
     upgrade) echo +history @e2e ;;

@@ -34,11 +34,11 @@
 # The slowest files of e2e/interop start first, which shortens the total time.
 interop_longest=(flags_test.sh ctl_test.py tls_test.sh space_test.sh doctor_test.py debug_test.py etcdctl_test.sh backup_test.py)
 
-# test_unit [TREE]
-test_unit() {
+# run_ctest TREE [OPTION...]
+run_ctest() {
   say "Unit and interaction tests"
   local report=$log_dir/ctest.xml
-  quietly "ctest" "$log_dir/ctest.log" ctest --test-dir "${1:-$root/build}" -j "$jobs" \
+  quietly "ctest" "$log_dir/ctest.log" ctest --test-dir "$@" -j "$jobs" \
     --output-on-failure --no-tests=error --test-output-size-passed 1000000 --output-junit "$report" || true
   python3 "$root/tools/dev/ctest_score.py" "$report" >"$log_dir/ctest.score" || true
   sed '$d' "$log_dir/ctest.score"
@@ -54,19 +54,27 @@ read_sim_seconds() {
   sim_seconds=${BASH_REMATCH[1]}
 }
 
-# Runs the regression seeds, random seeds for about sim_seconds, and 300 sequences of administrative commands.
+# simulate NAME ARGUMENT...: runs the simulator as one test case.
+simulate() {
+  local log=$log_dir/sim-$1-seeds.log code=0
+  quietly "$1" "$log" "$bin_dir/fairlead-sim" "${@:2}" || code=$?
+  case_result $code "simulator, $1, $(sed -n 's/^seeds from .*/&, /p' "$log")$(tail -n 1 "$log")"
+}
+simulate_regressions() { simulate regression --seed-list "$root/server/sim/seeds.txt"; }
+
+# Runs the regression seeds, new seeds for about sim_seconds, and 300 new sequences of administrative commands.
 test_sim() {
-  local seconds=$sim_seconds log=$log_dir/sim.log code=0
-  say "Simulator: regression seeds, then random ones for about $seconds s"
-  quietly "known seeds" "$log_dir/sim-known.log" \
-    "$bin_dir/fairlead-sim" --seed-list "$root/server/sim/seeds.txt" || code=$?
-  case_result $code "simulator, regression seeds"
-  code=0
-  quietly "fresh seeds" "$log" "$bin_dir/fairlead-sim" --seconds "$seconds" --jobs "$jobs" || code=$?
-  case_result $code "simulator, $(head -n 1 "$log"): $(tail -n 1 "$log")"
-  code=0 log=$log_dir/sim-histories.log
-  quietly "histories" "$log" "$bin_dir/fairlead-sim" --histories --seeds 300 --jobs "$jobs" || code=$?
-  case_result $code "simulator, histories, $(head -n 1 "$log"): $(tail -n 1 "$log")"
+  say "Simulator: regression seeds, then random ones for about $sim_seconds s"
+  simulate_regressions
+  simulate random --seconds "$sim_seconds" --jobs "$jobs"
+  simulate histories --histories --seeds 300 --jobs "$jobs"
+}
+
+# The same with fixed seeds, so that the result depends only on the code.
+fixed_seed_jobs() {
+  cpu_bound job sim-fixed counted simulate fixed --first-seed 1 --seeds 30
+  cpu_bound job sim-regression counted simulate_regressions
+  cpu_bound job sim-histories counted simulate histories --histories --first-seed 1 --seeds 300
 }
 
 interop_setup() {
@@ -153,7 +161,7 @@ test_cross() {
   configure_cross
   compile "$root/build/cross"
   build_static "$cross_arch" "$root/build/cross"
-  [ $# -gt 0 ] || test_unit "$root/build/cross"
+  [ $# -gt 0 ] || run_ctest "$root/build/cross"
   say "$host_arch and $cross_arch together"
   pytest_job cross "FAIRLEAD_EMULATOR=qemu-$cross_cpu -L $sysroot" e2e/cross -n "$jobs" "$@"
   run_jobs 1
@@ -170,7 +178,7 @@ test_docs() {
 upgrade_setup() {
   local commit
   for commit in "${released_commits[@]}"; do release_programs "$commit" fairlead; done
-  release_programs b3cbb97 fairleadctl
+  for commit in b3cbb97 2f3848bf; do release_programs "$commit" fairleadctl; done
   go_programs etcd etcd35 etcd36
 }
 test_upgrade() {
@@ -182,7 +190,7 @@ test_upgrade() {
 
 backup_jobs() { pytest_job backup e2e/backup "$@"; }
 bench_jobs() { pytest_job docs-bench bench/; }
-cluster_jobs() { pytest_job cluster e2e/cluster/{audit,cluster,compression,http_access,io_threads,limits,lock}_test.py "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster --ignore=e2e/cluster/long_running_test.py "$@"; }
 console_jobs() { pytest_job console e2e/console "$@"; }
 dev_jobs() { pytest_job dev e2e/dev "$@"; }
 heavy_jobs() {
@@ -220,19 +228,47 @@ test_io_threads() {
   run_jobs 1
 }
 
-# The tests that need only the build. The end-to-end tests mostly wait, so the simulator runs beside them at a low priority.
-test_product() {
-  build_programs fairlead-bench # The cluster tests use it as their load.
-  test_unit
-  say "End-to-end tests with real processes, and the simulator"
-  job simulator counted at_low_priority test_sim
-  local_jobs
-  long_running_jobs
-  cluster_jobs
+# The end-to-end tests of the first run, longest first.
+first_run_jobs() {
+  local file
   pytest_job standby e2e/replication/standby_test.py
+  local_jobs
+  for file in "$root"/e2e/cluster/*_test.py; do
+    # The tests of I/O threads need the load generator, which the first run does not build.
+    [[ $file == */io_threads_test.py ]] || pytest_job "cluster-$(basename "$file" _test.py)" "$file"
+  done
+  dev_jobs
   pytest_job console-http e2e/console/http_test.py
   backup_jobs
-  dev_jobs
+}
+
+# The first run builds only what it executes. With sim_seconds, the simulator uses new seeds.
+test_first_run() {
+  build_programs "${user_programs[@]}" fairlead-sim
+  say "Building the unit tests"
+  compile "$root/build" unit_tests
+  run_ctest "$root/build" --label-exclude 'crash_matrix|fuzz'
+  if [ -n "$sim_seconds" ]; then test_sim; else fixed_seed_jobs; fi
+  say "End-to-end tests with real processes"
+  first_run_jobs
+  run_jobs "$jobs_side_by_side"
+}
+
+# The gate's samples of other suites. They use fixed seeds, and need no earlier release, package or second build tree.
+test_samples() {
+  build_programs "${user_programs[@]}" fairlead-bench
+  compile "$root/build" fuzz_tests
+  commands_setup --short
+  charts_setup
+  run_ctest "$root/build" --label-regex fuzz
+  say "Released data, and samples of other suites"
+  pytest_job io-threads ETCD_FAIRLEAD_IO_THREADS=2 e2e/cluster/{cluster,io_threads}_test.py
+  cpu_bound commands_jobs --short
+  cpu_bound released_jobs
+  cpu_bound histories_jobs
+  discovery_jobs 5 1
+  cpu_bound charts_jobs
+  cpu_bound pytest_job pages e2e/docs/{pages,generated}_test.py
   run_jobs "$jobs_side_by_side"
 }
 
@@ -250,7 +286,7 @@ external_setup() {
 
 # Runs the tests that need third-party programs, git history or root. Long suites are sampled; ./dev nightly runs them completely.
 test_external() {
-  # No other CI step builds the benchmarks, so this one checks that they compile.
+  # This also checks that the benchmarks compile.
   build_programs "${user_programs[@]}" fairlead-bench fairlead-bench-grpc fairlead-client-cases mvcc_bench
   say "In parallel: interop, clients, conformance, documents, charts, releases"
   job conformance counted both_conformances
@@ -281,31 +317,30 @@ both_conformances() {
   test_conformance --short
   test_conformance --short --ctl ours
 }
-at_low_priority() {
-  renice -n 15 -p "$BASHPID" >/dev/null
-  "$@"
-}
 
 verb_test() {
   case ${1:-} in
     '' | --seconds*)
-      read_sim_seconds 30 "$@"
-      build_all
-      test_product
-      say "Not run: the tests that need third-party programs, git history or root. ./dev test all includes them"
+      read_sim_seconds '' "$@"
+      test_first_run
+      say "This was the first of four tiers of tests. e2e/testing.md describes the others"
       ;;
     all)
       read_sim_seconds 150 "${@:2}"
       external_setup
       build_all
-      test_product
+      run_ctest "$root/build"
+      test_sim
+      say "End-to-end tests with real processes"
+      first_run_jobs
+      run_jobs "$jobs_side_by_side"
       test_external
       test_io_threads
       ;;
-    external)
-      [ $# = 1 ] || fail "'./dev test external' takes no arguments" "./dev help lists the suites that it runs"
-      external_setup
-      test_external
+    external | samples)
+      [ $# = 1 ] || fail "'./dev test $1' takes no arguments" "./dev help lists the suites that it runs"
+      [ "$1" = samples ] || external_setup
+      "test_$1"
       ;;
     backup | cluster | console | dev | heavy | histories | long-running | memory | released | replication | soak | swap)
       [ "$1" != histories ] || [ -n "${FAIRLEAD_SEED:-}" ] || export FAIRLEAD_SEEDS=${FAIRLEAD_SEEDS:-100}
@@ -340,7 +375,7 @@ verb_test() {
       ;;
     unit)
       build_all
-      test_unit
+      run_ctest "$root/build"
       ;;
     sim)
       read_sim_seconds 150 "${@:2}"
