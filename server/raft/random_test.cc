@@ -4,6 +4,7 @@
 //   RAFT_SEEDS=n   number of seeds (default 100); RAFT_SEED=s   only this one; RAFT_TRACE=1   print every step
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <random>
 
