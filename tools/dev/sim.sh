@@ -8,7 +8,7 @@ sim_planted() {
   configure planted
   compile "$root/build/planted" fairlead-sim
   say "Each planted bug must be found"
-  "$root/build/planted/bin/fairlead-sim" planted "$@"
+  "$root/build/planted/bin/fairlead-sim" planted --jobs "$jobs" "$@"
 }
 
 verb_sim() {
