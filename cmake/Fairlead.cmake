@@ -2,6 +2,7 @@
 #
 #   fairlead_library(NAME SOURCES... DEPS...)   a static library, headers included as "server/raft/raft.h"
 #   fairlead_test(NAME SOURCES... DEPS...)      a GoogleTest program, run by ctest
+#   fairlead_long_test(NAME SOURCES... DEPS...) the same for many seeds or crash points; the first run leaves it to the gate
 #   fairlead_binary(NAME SOURCES... DEPS...)    a program in build/<preset>/bin
 #   fairlead_benchmark(NAME SOURCES... DEPS...) a program that is built by name, or with FAIRLEAD_BENCHMARKS
 #   fairlead_fuzz(NAME SOURCES... DEPS...)      a fuzz target (fuzz/README.md); elsewhere a test over its corpus
@@ -9,8 +10,8 @@
 #   fairlead_reuse_headers(NAME OWNER)          uses those of OWNER, a dependency with the same compiler options
 #
 # Each SOURCES list is compiled as one translation unit, so its files must not define the same local name. The keyword may be
-# repeated. COLD_SOURCES is the same with less optimization, for code that does not run for each request or key.
-# docs/decisions/0023-unity-builds.md has the measurements.
+# repeated. COLD_SOURCES is the same with less optimization and without line numbers, for code that does not run for each request or
+# key. docs/decisions/0023-unity-builds.md has the measurements.
 
 add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Wimplicit-fallthrough
   -Werror=return-type -Werror=unused-result -fno-omit-frame-pointer
@@ -61,10 +62,10 @@ if(FAIRLEAD_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 
 # Below -O2, gcc 12 reports std::variant and std::optional as uninitialized.
-set(fairlead_cold_options $<$<CONFIG:RelWithDebInfo>:-Og> $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+set(fairlead_cold_options $<$<CONFIG:RelWithDebInfo>:-Og> $<$<CONFIG:RelWithDebInfo>:-g0>
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 # Designated initializers leave the rest at its default on purpose.
-set(fairlead_test_options ${fairlead_cold_options} $<$<CONFIG:RelWithDebInfo>:-g0> $<$<CONFIG:Debug>:-O0>
-  -Wno-missing-field-initializers)
+set(fairlead_test_options ${fairlead_cold_options} $<$<CONFIG:Debug>:-O0> -Wno-missing-field-initializers)
 
 set(fairlead_hot_headers algorithm array charconv deque functional map memory optional set span string unordered_map variant vector)
 set(fairlead_cold_headers ${fairlead_hot_headers} chrono mutex thread nlohmann/json.hpp)
@@ -165,11 +166,19 @@ function(fairlead_benchmark name)
   endif()
 endfunction()
 
-# `./dev test` builds only this target, and leaves out the tests with the label crash_matrix or fuzz.
-add_custom_target(unit_tests)
-add_custom_target(fuzz_tests)
+# Each of these targets builds the tests that have its name as their ctest label. e2e/testing.md describes the tiers.
+add_custom_target(first_run_tests)
+add_custom_target(gate_tests)
 
 function(fairlead_test name)
+  fairlead_add_test(first_run_tests ${name} ${ARGN})
+endfunction()
+
+function(fairlead_long_test name)
+  fairlead_add_test(gate_tests ${name} ${ARGN})
+endfunction()
+
+function(fairlead_add_test tier name)
   if(NOT FAIRLEAD_TESTS)
     return()
   endif()
@@ -177,8 +186,8 @@ function(fairlead_test name)
   set_target_properties(${name} PROPERTIES FAIRLEAD_PROFILE test RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   # One ctest entry a program: a thousand process starts cost more than they tell.
   add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,3000,300>)
-  add_dependencies(unit_tests ${name})
+  set_tests_properties(${name} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,3000,300> LABELS ${tier})
+  add_dependencies(${tier} ${name})
 endfunction()
 
 # Each file still names what it needs: the build for failpoints, which has only the server, is without this.
@@ -206,7 +215,7 @@ function(fairlead_fuzz name)
     fairlead_binary(${target} ${ARGN} DEPS fuzz_replay GTest::gtest)  # for the definitions of the precompiled header
     set_target_properties(${target} PROPERTIES FAIRLEAD_PROFILE test RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     add_test(NAME ${target}_corpus COMMAND ${target} ${CMAKE_SOURCE_DIR}/fuzz/corpus/${name})
-    set_tests_properties(${target}_corpus PROPERTIES TIMEOUT 120 LABELS fuzz)
-    add_dependencies(fuzz_tests ${target})
+    set_tests_properties(${target}_corpus PROPERTIES TIMEOUT 120 LABELS gate_tests)
+    add_dependencies(gate_tests ${target})
   endif()
 endfunction()

@@ -11,7 +11,5 @@ fairlead_library(fairlead_plan_testing COLD_SOURCES notation.cc judge.cc DEPS fa
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_plan_worlds COLD_SOURCES world_for_test.cc DEPS fairlead_plan_testing GTest::gtest)
 endif()
-fairlead_test(plan_test SOURCES backups_test.cc conditions_test.cc plan_test.cc property_test.cc DEPS fairlead_plan_worlds)
-if(FAIRLEAD_TESTS)
-  set_tests_properties(plan_test PROPERTIES COST 100)  # ctest starts the longest tests first.
-endif()
+fairlead_test(plan_test SOURCES backups_test.cc conditions_test.cc plan_test.cc DEPS fairlead_plan_testing)
+fairlead_long_test(plan_property_test SOURCES property_test.cc DEPS fairlead_plan_worlds)

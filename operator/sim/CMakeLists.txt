@@ -8,8 +8,7 @@ if(FAIRLEAD_TESTS)
     DEPS fairlead_controller fairlead_apiserver fairlead_raft fairlead_state GTest::gtest)
   fairlead_test(apisim_test SOURCES raft_members_test.cc sim_test.cc DEPS fairlead_operator_testing)
   fairlead_test(crd_contract_test SOURCES crd_contract_test.cc crd_fields_test.cc DEPS fairlead_operator_testing)
-  fairlead_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)
-  set_tests_properties(operator_reconcile_test PROPERTIES COST 100)  # ctest starts the longest tests first.
+  fairlead_long_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)
   # One program, several ctest entries, so that they run side by side.
   fairlead_binary(operator_crash_matrix_test
     COLD_SOURCES crash_matrix_test.cc backups_test.cc
@@ -24,8 +23,7 @@ if(FAIRLEAD_TESTS)
     endif()
     add_test(NAME operator_crash_matrix_${part} COMMAND operator_crash_matrix_test "--gtest_filter=${filter}"
       WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,18000,1800>
-      LABELS crash_matrix)
+    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,18000,1800>)
   endforeach()
   if(FAIRLEAD_PLANTED)
     fairlead_binary(operator_planted_rules SOURCES planted_rules_test.cc

@@ -1,7 +1,7 @@
 fairlead_library(fairlead_net
   SOURCES client.cc connection.cc deadlines.cc grpc_call.cc grpc_wire.cc gzip.cc h2_frame.cc h2_input.cc h2_output.cc h2_page.cc
     h2_session.cc out_queue.cc router.cc server.cc ws_frame.cc ws_session.cc
-  SOURCES call_relay.cc connection_set.cc page_relay.cc reactor.cc stream_relay.cc
+    call_relay.cc connection_set.cc page_relay.cc reactor.cc stream_relay.cc
     http1_session.cc http_connection.cc http_exchange.cc origin.cc path.cc
   DEPS fairlead_base fairlead_tls Deps::nghttp2 OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 target_link_libraries(fairlead_net PRIVATE Deps::boost)

@@ -14,6 +14,6 @@ fairlead_library(fairlead_sim
 target_link_options(fairlead_sim PUBLIC -rdynamic)
 fairlead_binary(fairlead-sim SOURCES main.cc DEPS ${fairlead_hot_libraries} fairlead_sim)
 fairlead_test(sim_test SOURCES checker_test.cc v2_checker_test.cc outside_test.cc DEPS fairlead_sim OpenSSL::Crypto)
-fairlead_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
+fairlead_long_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
   DEPS fairlead_discovery fairlead_io_sim fairlead_server_member)
-fairlead_test(sim_proxy_test SOURCES proxy_keep_alive_test.cc proxy_leasing_test.cc DEPS fairlead_proxy_grpc fairlead_sim)
+fairlead_long_test(sim_proxy_test SOURCES proxy_keep_alive_test.cc proxy_leasing_test.cc DEPS fairlead_proxy_grpc fairlead_sim)

@@ -7,5 +7,5 @@ fairlead_test(storage_test
   SOURCES compression_test.cc directory_builder_test.cc real_disk_test.cc overlay_test.cc
   SOURCES log_test.cc log_limits_test.cc
   DEPS fairlead_storage)
-fairlead_test(storage_store_test SOURCES store_snapshot_test.cc store_test.cc cleaner_test.cc dead_list_test.cc DEPS fairlead_storage)
+fairlead_long_test(storage_store_test SOURCES store_snapshot_test.cc store_test.cc cleaner_test.cc dead_list_test.cc DEPS fairlead_storage)
 fairlead_fuzz(records SOURCES records_fuzz.cc DEPS fairlead_storage)

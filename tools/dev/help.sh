@@ -35,13 +35,13 @@ Formatting and linting:
                         lint new files, and fail if one of them is not formatted            20 min, 1 min
 
 Running many suites (e2e/testing.md describes the tiers; .ci/run is the gate):
-  test [--seconds S]    the first run: unit tests, the simulator with fixed seeds (or new
-                        ones for S seconds), cluster, long-running, backup, local and dev   17 min, 4 min
-      samples           the gate's part of other suites: released, charts, fuzz corpora,
-                        and samples of commands, discovery, histories, io-threads and docs  8 min, 3 min
+  test [--seconds S]    the first run: unit tests, the simulator with fixed seeds (and new
+                        ones for S seconds), cluster, long-running, backup and local        17 min, 4 min
+      samples           the gate's part: long unit tests, fuzz corpora, regression seeds,
+                        dev, released, charts, and samples of five other suites             8 min, 3 min
       external          suites that need third-party programs, git history or root: interop,
                         docs, examples, charts, released, and samples of the long suites    45 min, 12 min
-      all               the first run with all of unit and sim, external and io-threads
+      all               the first run with all of unit and sim, dev, external and io-threads
   nightly [PART ...]    the release tier: all suites, or the named parts                    15 h
       --daily           only the daily tier
       --since COMMIT    only the parts that the changes since COMMIT can affect

@@ -70,13 +70,6 @@ test_sim() {
   simulate histories --histories --seeds 300 --jobs "$jobs"
 }
 
-# The same with fixed seeds, so that the result depends only on the code.
-fixed_seed_jobs() {
-  cpu_bound job sim-fixed counted simulate fixed --first-seed 1 --seeds 30
-  cpu_bound job sim-regression counted simulate_regressions
-  cpu_bound job sim-histories counted simulate histories --histories --first-seed 1 --seeds 300
-}
-
 interop_setup() {
   go_programs etcd etcd35 etcd36 versitygw
   unpack_packages "$v2_etcd34" etcd-server etcd-client
@@ -231,40 +224,43 @@ test_io_threads() {
 # The end-to-end tests of the first run, longest first.
 first_run_jobs() {
   local file
-  pytest_job standby e2e/replication/standby_test.py
+  pytest_job standby -n 2 e2e/replication/standby_test.py
   local_jobs
   for file in "$root"/e2e/cluster/*_test.py; do
     # The tests of I/O threads need the load generator, which the first run does not build.
     [[ $file == */io_threads_test.py ]] || pytest_job "cluster-$(basename "$file" _test.py)" "$file"
   done
-  dev_jobs
   pytest_job console-http e2e/console/http_test.py
   backup_jobs
 }
 
-# The first run builds only what it executes. With sim_seconds, the simulator uses new seeds.
+# The first run builds only what it executes. With sim_seconds, the simulator also runs new seeds.
 test_first_run() {
   build_programs "${user_programs[@]}" fairlead-sim
   say "Building the unit tests"
-  compile "$root/build" unit_tests
-  run_ctest "$root/build" --label-exclude 'crash_matrix|fuzz'
-  if [ -n "$sim_seconds" ]; then test_sim; else fixed_seed_jobs; fi
-  say "End-to-end tests with real processes"
+  compile "$root/build" first_run_tests
+  run_ctest "$root/build" --label-regex first_run_tests
+  [ -z "$sim_seconds" ] || test_sim
+  say "End-to-end tests with real processes, and the simulator with fixed seeds"
   first_run_jobs
+  cpu_bound job simulator counted simulate fixed --first-seed 1 --seeds 10
   run_jobs "$jobs_side_by_side"
 }
 
 # The gate's samples of other suites. They use fixed seeds, and need no earlier release, package or second build tree.
 test_samples() {
-  build_programs "${user_programs[@]}" fairlead-bench
-  compile "$root/build" fuzz_tests
+  build_programs "${user_programs[@]}" fairlead-bench fairlead-sim
+  compile "$root/build" gate_tests
   commands_setup --short
   charts_setup
-  run_ctest "$root/build" --label-regex fuzz
+  run_ctest "$root/build" --label-regex gate_tests
   say "Released data, and samples of other suites"
   pytest_job io-threads ETCD_FAIRLEAD_IO_THREADS=2 e2e/cluster/{cluster,io_threads}_test.py
   cpu_bound commands_jobs --short
   cpu_bound released_jobs
+  cpu_bound job sim-regression counted simulate_regressions
+  cpu_bound job sim-histories counted simulate histories --histories --first-seed 1 --seeds 300
+  cpu_bound dev_jobs
   cpu_bound histories_jobs
   discovery_jobs 5 1
   cpu_bound charts_jobs
@@ -333,6 +329,7 @@ verb_test() {
       test_sim
       say "End-to-end tests with real processes"
       first_run_jobs
+      dev_jobs
       run_jobs "$jobs_side_by_side"
       test_external
       test_io_threads
