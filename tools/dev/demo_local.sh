@@ -17,7 +17,8 @@ local_ctl() (
 
 # Checks the command line, because the process ID may have been reused.
 local_is_running() { [ -e "$local_dir/pid" ] && grep -qszxF -- "--dir=$local_dir/node" "/proc/$(<"$local_dir/pid")/cmdline"; }
-local_has_exited() { ! local_is_running; }
+# A process loses its command line before it has closed its files, so this checks its state.
+local_has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$local_dir/pid")/status"; }
 local_down() {
   if [ -e "$local_dir/console.pid" ] && grep -qszxF -- --open=false "/proc/$(<"$local_dir/console.pid")/cmdline"; then
     kill "$(<"$local_dir/console.pid")"
