@@ -41,7 +41,7 @@ set(fairlead_hot_libraries server_member telemetry gateway node peer storage sta
 list(TRANSFORM fairlead_hot_libraries PREPEND fairlead_)
 
 # One library per folder; the link lists are the layer rule of ARCHITECTURE.md.
-# A folder appears here when it has content.
+# A folder appears here when it has content. Ninja compiles them in this order, and the small units of ctl keep all CPUs busy at the end.
 set(folders
   base base/backup_key base/dns base/http base/x509
   server/raft server/mvcc server/state
@@ -51,9 +51,9 @@ set(folders
   server/gateway server/node server/telemetry server/api server/api_v2 server/discovery server/proxy
   server/audit server/limits server/import server/discovery_service server/console server/member
   server/config server/bootstrap server/process server/failpoints server/sim server/main
-  ctl/backup ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/replication ctl/verbs ctl/v2 ctl
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
   operator/controller operator/main operator/apiserver operator/sim operator/local operator/kubectl
+  ctl/backup ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/replication ctl/verbs ctl/v2 ctl
   bench e2e examples)
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

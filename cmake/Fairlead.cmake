@@ -119,7 +119,15 @@ function(fairlead_add_unit target kind files)
   target_sources(${target} PRIVATE ${files})
   get_target_property(profile ${target} FAIRLEAD_PROFILE)
   if(kind STREQUAL "COLD_SOURCES" AND profile STREQUAL "hot")
-    set_source_files_properties(${files} PROPERTIES COMPILE_OPTIONS "${fairlead_cold_options}" SKIP_PRECOMPILE_HEADERS ON)
+    fairlead_mark_cold(${files})
+  endif()
+endfunction()
+
+# Compiles some files of an optimized target like COLD_SOURCES. Only gcc accepts the target's precompiled header for them.
+function(fairlead_mark_cold)
+  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${fairlead_cold_options}")
+  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set_source_files_properties(${ARGN} PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
   endif()
 endfunction()
 

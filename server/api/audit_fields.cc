@@ -35,7 +35,7 @@ void add_key(audit::Line& line, const mvcc::DeleteRangeRequest& r) { line.key("d
 template <typename Request>
 void decode_and_add_key(audit::Line& line, std::string_view encoded) {
   Request request;
-  if (decode(encoded, request).is_ok()) add_key(line, request);
+  if (api::decode(encoded, request).is_ok()) add_key(line, request);
 }
 
 // Returns the response of the nested Txn at `index`.
@@ -170,7 +170,7 @@ bool is_read_only(const net::Router::Route& route, std::string_view request) {
     return alarm.ParseFromString(std::string(request)) && alarm.action() == etcdserverpb::AlarmRequest::GET;
   }
   mvcc::TxnRequest txn;
-  return route.method == "Txn" && !request.empty() && decode(request, txn).is_ok() && mvcc::is_read_only(txn);
+  return route.method == "Txn" && !request.empty() && api::decode(request, txn).is_ok() && mvcc::is_read_only(txn);
 }
 
 void add_request_fields(audit::Line& line, const net::Router::Route& route, std::string_view request,
@@ -181,7 +181,7 @@ void add_request_fields(audit::Line& line, const net::Router::Route& route, std:
     const auto first = response.empty() ? std::nullopt : std::optional(response.front().view());
     if (first) line.text("branch", ProtoMessage(*first).number(kSucceeded) != 0 ? "success" : "failure");
     mvcc::TxnRequest txn;
-    if (decode(request, txn).is_ok()) add_txn_keys(line, txn, first);
+    if (api::decode(request, txn).is_ok()) add_txn_keys(line, txn, first);
     return;
   }
   if (request.empty() || method == "Apply") return;

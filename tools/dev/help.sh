@@ -6,7 +6,7 @@ verb_help() {
                         Times are for 2 cores: the first run, then a run with warm caches.
 
 Start here:
-  demo --local          run the operator and a cluster as processes, and inject failures    8 min, 10 s
+  demo --local          run the operator and a cluster as processes, and inject failures    9 min, 20 s
   demo                  the same on a Kubernetes that it starts; needs root                 15 min, 95 s
   demo [--local] down   stop and remove the demo                                            5 s
   build                 build the programs into build/bin                                   8 min, 1 s
@@ -25,7 +25,7 @@ Setting up and building:
 
 Demos:
   demo                  start Kubernetes, the operator and a cluster, and inject failures   15 min, 95 s
-      --local [down]    without Kubernetes, root or Go: pods run as processes               8 min, 10 s
+      --local [down]    without Kubernetes, root or Go: pods run as processes               9 min, 20 s
       --context NAME    on the existing Kubernetes cluster of a kubectl context
       down              stop and remove the demo                                            5 s
 
