@@ -22,7 +22,7 @@ OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "no-b
 COMPOSED_FLAGS = {f"{side}-{name}" for side in ("from", "to") for name in ("cacert", "cert", "key", "user")}
 # This page also lists the etcd metrics that Fairlead lacks. e2e/interop/observability/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
-NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
+NO_METRICS = {"fairlead_v2", "fairlead_long_test"}  # a bucket name in snapshots, and a CMake function
 # Every shell block of these pages must be tested.
 FULLY_TESTED = {"README.md"} | {
     f"docs/{name}.md"
