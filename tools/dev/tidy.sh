@@ -29,10 +29,10 @@ check_purity() {
   fi
 }
 
-# check_with SCRIPT TITLE: runs a script of tools/tidy, whose last line is a summary.
+# check_with SCRIPT TITLE [ARGUMENT...]: runs a script of tools/tidy, whose last line is a summary.
 check_with() {
   local log=$log_dir/$1.log
-  if "$lint_python" -B "$root/tools/tidy/$1.py" >"$log" 2>&1; then
+  if "$lint_python" -B "$root/tools/tidy/$1.py" "${@:3}" >"$log" 2>&1; then
     case_passed "$2 ($(tail -n 1 "$log"))"
   else
     sed 's/^/   | /' "$log" >&2
@@ -41,7 +41,8 @@ check_with() {
 }
 
 check_scripts() {
-  if (cd "$root" && git ls-files -co --exclude-standard -- dev .ci/run '*.sh' | xargs shellcheck -s bash -S warning -e SC2154,SC2034,SC2119,SC2120) \
+  if (cd "$root" && git ls-files -co --exclude-standard -- dev .ci/run '*.sh' |
+    xargs -P "$jobs" -n 10 shellcheck -s bash -S warning -e SC2154,SC2034,SC2119,SC2120) \
     >"$log_dir/shellcheck.log" 2>&1; then
     case_passed "shellcheck"
   else
@@ -93,7 +94,7 @@ verb_tidy() {
   check_with flags "every flag has a test"
   check_with rules "every rule of the API has a test"
   check_with words "vocabulary"
-  check_with formatting "formatting"
+  check_with formatting "formatting" --cache "$cache_dir/formatted"
   check_purity "raft, mvcc" server/raft server/mvcc base
   check_purity plan operator/plan base
   check_scripts

@@ -15,6 +15,7 @@ def test_only_new_files_are_checked_and_rewritten(repo, suffix, before, after):
 
     def run(*options):
         command = [os.environ["LINT_PYTHON"], "-B", new_files.HERE / "formatting.py", "--root", repo.root, "--since", since, *options]
+        command += ["--cache", repo.root / ".git/formatted"]
         return subprocess.run(command, capture_output=True, text=True)
 
     result = run()
@@ -25,3 +26,6 @@ def test_only_new_files_are_checked_and_rewritten(repo, suffix, before, after):
     assert (repo.root / f"new.{suffix}").read_text() == after
     assert (repo.root / f"old.{suffix}").read_text() == before
     assert run().returncode == 0
+
+    repo.write(f"new.{suffix}", before)
+    assert [run().returncode for _ in range(2)] == [1, 1], "the cache must hide neither a change nor an earlier finding"
