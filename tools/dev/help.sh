@@ -6,14 +6,14 @@ verb_help() {
                         Times are for 2 cores: the first run, then a run with warm caches.
 
 Start here:
-  demo --local          run the operator and a cluster as processes, and inject failures    9 min, 20 s
+  demo --local          run the operator and a cluster as processes, and inject failures    10 min, 30 s
   demo                  the same on a Kubernetes that it starts; needs root                 15 min, 95 s
   demo [--local] down   stop and remove the demo                                            5 s
-  build                 build the programs into build/bin                                   8 min, 1 s
-  test                  run the tests that need only the build                              17 min, 4 min
+  build                 build the programs into build/bin                                   10 min, 1 s
+  test                  run the tests that need only the build                              19 min, 5 min
   test cluster [NAME]   run one suite, or those of its tests whose name contains NAME       20 s
-  fmt                   format your change                                                  5 s
-  tidy                  lint your change                                                    20 min, 1 min
+  fmt                   format your change                                                  1 min, 2 s
+  tidy                  lint your change                                                    12 min, 1 min
   bench --quick         compare Fairlead with etcd in one small round
   package               build archives, Debian packages, images and charts                  20 min, 2 min
 
@@ -21,24 +21,24 @@ Setting up and building:
   help                  this text
   setup                 install what most commands need, including Go                       2 min, 1 s
       --build           only the packages for build, test and the local demo                1 min, 1 s
-  build [PROGRAM ...]   build the product, or the named programs, into build/bin            8 min, 1 s
+  build [PROGRAM ...]   build the product, or the named programs, into build/bin            10 min, 1 s
 
 Demos:
   demo                  start Kubernetes, the operator and a cluster, and inject failures   15 min, 95 s
-      --local [down]    without Kubernetes, root or Go: pods run as processes               9 min, 20 s
+      --local [down]    without Kubernetes, root or Go: pods run as processes               10 min, 30 s
       --context NAME    on the existing Kubernetes cluster of a kubectl context
       down              stop and remove the demo                                            5 s
 
 Formatting and linting:
-  fmt [--check]         format the C++ and Python files that the linters cover              5 s
+  fmt [--check]         format the C++ and Python files that the linters cover              1 min, 2 s
   tidy                  check layers, purity, file sizes, scripts and GitHub workflows;
-                        lint new files, and fail if one of them is not formatted            20 min, 1 min
+                        lint new files, and fail if one of them is not formatted            12 min, 1 min
 
 Running many suites (e2e/testing.md describes the tiers; .ci/run is the gate):
   test [--seconds S]    the first run: unit tests, the simulator with fixed seeds (and new
-                        ones for S seconds), cluster, long-running, backup and local        17 min, 4 min
+                        ones for S seconds), cluster, long-running, backup and local        19 min, 5 min
       samples           the gate's part: long unit tests, fuzz corpora, regression seeds,
-                        dev, released, charts, and samples of five other suites             8 min, 3 min
+                        dev, released, charts, and samples of five other suites             12 min, 6 min
       external          suites that need third-party programs, git history or root: interop,
                         docs, examples, charts, released, and samples of the long suites    45 min, 12 min
       all               the first run with all of unit and sim, dev, external and io-threads
@@ -121,7 +121,7 @@ Testing the operator:
                         cluster, or on an existing one without Fairlead                     6 min
       matrix            the operator's complete crash matrix, and each of its safety
                         rules broken on purpose (separate build)                            80 min after a build
-  e2e smoke             run the demo's steps as a test, then remove everything              15 min, 90 s
+  e2e smoke             run the demo's steps as a test, then remove everything              20 min, 3 min
       smoke --prebuilt  the same with Kubernetes, CoreDNS, Helm and etcdctl from conda-forge
       swap [NAME]       replace etcd's image under kubeadm and in a StatefulSet             20 min
       alerts            etcd's alert rules and dashboard on live clusters                   5 min
