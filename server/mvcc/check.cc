@@ -32,15 +32,16 @@ Status check_ops(const TxnRequest& request, int64_t ops_max) {
 }
 
 // The keys a branch puts and the ranges it deletes, as etcd's checkIntervals gathers them. A range up to "\0" (every
-// key from here on) counts as an interval that ends at "\0", so it covers its own first key only: a put behind it is
-// let through, as etcd does.
+// key from here on) counts as an interval that ends at "\0", so it covers no key: a put into it is let through, as
+// etcd does.
 struct Touched {
   std::set<std::string_view> puts;
   std::vector<std::pair<std::string_view, std::string_view>> deletes;  // (key, range_end)
 
   bool deletes_key(std::string_view key) const {
-    return std::any_of(deletes.begin(), deletes.end(),
-                       [&](const auto& d) { return d.first == key || (d.first < key && key < d.second); });
+    return std::any_of(deletes.begin(), deletes.end(), [&](const auto& d) {
+      return d.second.empty() ? d.first == key : d.first <= key && key < d.second;
+    });
   }
 };
 

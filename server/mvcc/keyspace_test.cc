@@ -790,6 +790,9 @@ TEST(Check, DuplicateKeysOnAllLevels) {
   EXPECT_FALSE(dup(txn({}, {{put("c", "2")}, {del("a", "c")}})));
   EXPECT_FALSE(dup(txn({}, {{del("a", "c")}, {del("b")}})));
   EXPECT_TRUE(dup(txn({}, {{del("a")}, {put("a", "2")}})));
+  EXPECT_TRUE(dup(txn({}, {{del("a", "b")}, {put("a", "2")}})));
+  EXPECT_FALSE(dup(txn({}, {{del("a", std::string_view("\0", 1))}, {put("a", "2")}})));
+  EXPECT_FALSE(dup(txn({}, {{put("b", "2")}, {del("b", "a")}})));
   TxnRequest nested = txn({}, {{put("a", "1")}}, {{put("a", "2")}});
   EXPECT_FALSE(dup(txn({}, {{nested}})));
   EXPECT_TRUE(dup(txn({}, {{nested}, {nested}})));
