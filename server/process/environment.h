@@ -11,8 +11,8 @@ std::optional<std::string> environment(const std::string& name);
 // Returns all variables as "NAME=value".
 std::vector<std::string> environment_lines();
 
-// Ignores SIGPIPE, blocks SIGTERM and SIGINT, raises the limit of open files and tunes the allocator. Call it before
-// any thread starts, so that only the event loop receives the signals.
+// Ignores the signals that etcd ignores, blocks SIGTERM and SIGINT, raises the limit of open files and tunes the
+// allocator. Call it before any thread starts, so that only the event loop receives the signals.
 void prepare_process();
 
 }  // namespace fairlead::server
