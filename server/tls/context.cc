@@ -14,6 +14,7 @@
 #include "base/x509/x509.h"
 #include "base/x509_issuer.h"
 #include "server/tls/engine.h"
+#include "server/tls/etcd_rules.h"
 #include "server/tls/gate.h"
 #include "server/tls/library.h"
 #include "server/tls/tickets.h"
@@ -93,6 +94,13 @@ bool is_accepted_by_go(X509_STORE_CTX* store, bool from_server) {
          certificate_matches(certificate, host);
 }
 
+std::vector<X509*> certificates_of(STACK_OF(X509) * stack, X509* first = nullptr) {
+  std::vector<X509*> chain;
+  if (first != nullptr) chain.push_back(first);
+  for (int i = 0; i < sk_X509_num(stack); ++i) chain.push_back(sk_X509_value(stack, i));
+  return chain;
+}
+
 // Called for each certificate of a chain that is good so far, from the root to the leaf, and for what is wrong.
 int verify_certificate(int good, X509_STORE_CTX* store) {
   auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
@@ -108,6 +116,8 @@ int verify_certificate(int good, X509_STORE_CTX* store) {
   }
   Engine* engine = Engine::of(ssl);
   std::string why = engine->material().refusal(X509_STORE_CTX_get_current_cert(store), depth == 0);
+  if (why.empty() && depth == 0)
+    engine->material().warn_if_etcd_rejects(certificates_of(X509_STORE_CTX_get0_chain(store)));
   if (why.empty()) return 1;
   engine->set_refusal(std::move(why));
   X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REJECTED);
@@ -261,6 +271,16 @@ std::string Material::refusal(x509_st* certificate, bool leaf) const {
   return "client certificate authentication failed";
 }
 
+void Material::warn_if_etcd_rejects(std::span<x509_st* const> chain) const {
+  constexpr size_t kWarningsMax = 100;
+  for (const EtcdRejection& rejection : find_etcd_rejections(chain)) {
+    const std::lock_guard lock(warned_mutex_);
+    if (warned_.size() < kWarningsMax && warned_.insert(rejection.subject + rejection.reason).second)
+      log_->warn("accepted a certificate that etcd and other Go programs reject; replace it",
+                 {{"subject", rejection.subject}, {"reason", rejection.reason}});
+  }
+}
+
 struct Context::Files {
   std::string cert, key, client_cert, client_key, ca, crl;
   Status error;  // of the first file that could not be read, the revocation list aside
@@ -296,6 +316,7 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
   RETURN_IF_ERROR(files.error);
   std::shared_ptr<Material> m(new Material);
   m->config_ = config_;
+  m->log_ = world_.log;
   if (!config_.empty()) {
     CtxPtr server(SSL_CTX_new_ex(handshake_library(), nullptr, TLS_server_method()));
     RETURN_IF_ERROR(set_protocol(server.get(), config_));
@@ -324,6 +345,11 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
   complete_chain(client.get());
   if (!config_.self_signed) SSL_CTX_set_verify(client.get(), SSL_VERIFY_PEER, verify_certificate);
   m->client_ = client.release();
+  for (SSL_CTX* own_side : {m->server_, m->client_}) {
+    STACK_OF(X509)* issuers = nullptr;
+    if (own_side == nullptr || SSL_CTX_get0_chain_certs(own_side, &issuers) != 1) continue;
+    m->warn_if_etcd_rejects(certificates_of(issuers, SSL_CTX_get0_certificate(own_side)));
+  }
   if (!config_.crl_file.empty()) {
     if (!files.crl_error.is_ok()) {
       m->crl_error_ = files.crl_error.message();

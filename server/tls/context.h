@@ -17,7 +17,9 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -36,7 +38,7 @@ constexpr io::Nanos kTlsTicketKeyLife = 12 * 3600 * io::kSecond;
 constexpr long kTlsSessionSeconds = 3600;  // a resumed session is at most this old
 constexpr size_t kTlsFileBytesMax = 4 << 20;
 
-// One set of files. Immutable.
+// One set of files. Immutable, except for the record of its warnings.
 class Material {
  public:
   ~Material();
@@ -46,6 +48,8 @@ class Material {
   const Config& config() const { return config_; }
   // Empty: fine. Else why this certificate of the other side, whose chain is good, is refused.
   std::string refusal(x509_st* certificate, bool leaf) const;
+  // Logs each certificate of an accepted chain once, if etcd would reject it. Any thread may call this.
+  void warn_if_etcd_rejects(std::span<x509_st* const> chain) const;
 
  private:
   friend class Context;
@@ -56,6 +60,9 @@ class Material {
   int64_t not_after_seconds_ = 0;
   std::set<std::string> revoked_;  // serial numbers, big-endian
   std::string crl_error_;
+  io::Logger* log_ = nullptr;
+  mutable std::mutex warned_mutex_;
+  mutable std::set<std::string> warned_;  // guarded by warned_mutex_
 };
 
 class Context {
