@@ -71,6 +71,20 @@ enum class PlantedBug : uint8_t {
   kSlowLeaderUnbounded,    // a leader that applies slowly accepts proposals without a limit
   kRenewalNotAwaited,      // a lease expires although its renewal waits for the leader to apply
 
+  // Unstable links, and clients that have left.
+  kThresholdNotRaised,         // every short outage of the leader causes an election
+  kToleratedOutageForgotten,   // the threshold falls although shorter outages continue
+  kThresholdStaysRaised,       // the threshold never returns to its default
+  kRestartRaisesThreshold,     // a machine that was lost and restarted counts as a short outage
+  kPartialAppendIgnored,       // a follower times out while it receives a large message
+  kPartialProposalIgnored,     // a leader loses its quorum while it receives large proposals
+  kLargeProbeRepeated,         // a large probe is sent again at every heartbeat
+  kAbandonedLeaseRestarts,     // every new leader restarts a lease that nobody renews
+  kRenewedLeaseCheckpointed,   // a lease gets a checkpoint before half of its TTL has passed
+  kLeaseCheckpointsUnbounded,  // a lease that is always renewed late costs entries forever
+  kCheckpointWithoutQuorum,    // a leader that is cut off shortens the leases that it cannot renew
+  kCanceledWriteSent,          // a write whose call has ended is still forwarded to a leader
+
   // Replication between clusters.
   kRoleNotCheckedAtApply,      // a standby or a demoted cluster applies clients' writes
   kStandbyServesLinearizable,  // the role is not checked after the quorum round of a read
@@ -228,6 +242,18 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kSlowLeaderStays, "slow_leader_stays"},
     {PlantedBug::kSlowLeaderUnbounded, "slow_leader_unbounded"},
     {PlantedBug::kRenewalNotAwaited, "renewal_not_awaited"},
+    {PlantedBug::kThresholdNotRaised, "threshold_not_raised"},
+    {PlantedBug::kToleratedOutageForgotten, "tolerated_outage_forgotten"},
+    {PlantedBug::kThresholdStaysRaised, "threshold_stays_raised"},
+    {PlantedBug::kRestartRaisesThreshold, "restart_raises_threshold"},
+    {PlantedBug::kPartialAppendIgnored, "partial_append_ignored"},
+    {PlantedBug::kPartialProposalIgnored, "partial_proposal_ignored"},
+    {PlantedBug::kLargeProbeRepeated, "large_probe_repeated"},
+    {PlantedBug::kAbandonedLeaseRestarts, "abandoned_lease_restarts"},
+    {PlantedBug::kRenewedLeaseCheckpointed, "renewed_lease_checkpointed"},
+    {PlantedBug::kLeaseCheckpointsUnbounded, "lease_checkpoints_unbounded"},
+    {PlantedBug::kCheckpointWithoutQuorum, "checkpoint_without_quorum"},
+    {PlantedBug::kCanceledWriteSent, "canceled_write_sent"},
     {PlantedBug::kRoleNotCheckedAtApply, "role_not_checked_at_apply"},
     {PlantedBug::kStandbyServesLinearizable, "standby_serves_linearizable"},
     {PlantedBug::kDemotedRenews, "demoted_renews"},

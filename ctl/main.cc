@@ -106,6 +106,8 @@ void add_both(Command& root) {
   root.child("user")->alias("u").alias("us");  // usage would make them ambiguous
   add_usage_verb(root);
   add_history_verb(root);
+  root.child("auth")->alias("au");  // audit would make it ambiguous
+  add_audit_verb(root);
   add_check_migration_verb(*root.child("check"));
   v2::add_import_verb(root);
   root.child("role")->alias("r").alias("ro").alias("rol");  // beginnings that rollback would make ambiguous
@@ -135,7 +137,7 @@ void add_both(Command& root) {
   root.group("Key Commands", {"get", "put", "del", "txn", "watch", "history", "compaction"})
       .group("Lease and Lock Commands", {"lease", "lock", "elect"})
       .group("Cluster Commands", {"member", "move-leader", "alarm", "defrag", "downgrade"})
-      .group("Diagnosis Commands", {"status", "doctor", "top", "usage", "endpoint", "check", "hashkv"})
+      .group("Diagnosis Commands", {"status", "doctor", "top", "usage", "audit", "endpoint", "check", "hashkv"})
       .group("Backup and Restore Commands", {"snapshot", "rollback"})
       .group("Standby and Migration Commands",
              {"replicate", "switchover", "promote", "make-mirror", "import", "migrate"})

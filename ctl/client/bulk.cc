@@ -75,6 +75,7 @@ grpc::Status query_lease(Client& client, int64_t lease, bool& alive) {
 Client make_bulk_client(Context& context) {
   ClientOptions options = client_options(context);
   if (options.request_bytes_max <= 0) options.request_bytes_max = INT_MAX;
+  options.waits_for_rate_limit = true;
   return Client(std::move(options));
 }
 

@@ -168,6 +168,10 @@ bool is_connection_failure(const grpc::Status& status) {
 
 bool is_learner_error(const grpc::Status& status) { return is_etcd_error(status, "rpc not supported for learner"); }
 
+bool is_audit_error(const grpc::Status& status) {
+  return status.error_message().starts_with("fairlead: the audit log cannot be written");
+}
+
 // The reason is in the google.rpc.ErrorInfo of the status. Older servers and proxies send only the text.
 bool is_role_error(const grpc::Status& status) {
   const std::string details = status.error_details();
@@ -401,7 +405,7 @@ void Client::explain_retry(const grpc::Status& status) {
 }
 
 const grpc::Status& Client::noted(const grpc::Status& status) {
-  if (is_role_error(status)) return status;
+  if (is_role_error(status) || is_audit_error(status)) return status;
   if (is_transient(status) || status.error_message().starts_with("unknown service etcdserverpb."))
     record_outage(asked());
   return status;
@@ -461,14 +465,15 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
   Backoff attempt_limit(std::min(kFirstAttemptMax, (until - Clock::now()) / 5), kAttemptMax);
   attempt_limit.next();
   bool renewed = false;
-  std::set<int> learners;
+  std::set<int> refusing;
+  std::optional<grpc::Status> refusal;  // It says more than the timeout that follows it.
   while (true) {
     int at = connected(endless ? patience : until);
     if (at < 0 && endless) {
       if (!speaks_as_etcd) explain_wait();
       at = connected(until);
     }
-    if (at < 0) return {};
+    if (at < 0) return refusal;
     const std::string& endpoint = options_.endpoints[static_cast<size_t>(at)];
     const std::shared_ptr<grpc::Channel>& channel = channels_[static_cast<size_t>(at)];
     grpc::ClientContext context;
@@ -488,10 +493,13 @@ std::optional<grpc::Status> Client::call_endpoints(const Attempt& call, const Po
       continue;
     }
     renewed = false;
-    if (is_learner_error(status) || (is_role_error(status) && !policy.fail_over)) {
-      learners.insert(at);
-      if (learners.size() == channels_.size()) return status;
+    if (is_learner_error(status) || is_audit_error(status) || (is_role_error(status) && !policy.fail_over)) {
+      refusal = status;
+      refusing.insert(at);
+      if (refusing.size() == channels_.size()) return status;
       avoid(channel);
+    } else if (options_.waits_for_rate_limit && is_etcd_error(status, "too many requests")) {
+      refusal = status;
     } else if (fail_over && status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
       attempt_limit.next();  // the whole cluster may be slow
       avoid(channel);

@@ -50,6 +50,7 @@ struct ClientOptions {
   int64_t keepalive_timeout_nanos = 6'000'000'000;
   int request_bytes_max = 0;  // 0: 2 MiB
   int reply_bytes_max = 0;    // 0: no limit
+  bool waits_for_rate_limit = false;  // A call that fails with "too many requests" is repeated until its timeout.
 };
 
 // From the global flags and ETCDCTL_*; ends the program on bad ones, as etcdctl does. Asks for a password where needed,
@@ -70,6 +71,7 @@ bool is_unknown_name(const grpc::Status& status);  // the host has no address
 bool is_connection_failure(const grpc::Status& status);
 bool is_learner_error(const grpc::Status& status);
 bool is_role_error(const grpc::Status& status);   // The cluster is a standby or demoted, and did not apply the request.
+bool is_audit_error(const grpc::Status& status);  // The member has a strict audit log that fails, and did nothing.
 bool is_token_error(const grpc::Status& status);  // A new login may help.
 bool is_access_error(const grpc::Status& status);  // A new login, or one as another user, may help.
 bool is_transient(const grpc::Status& status);    // a timeout, or an unavailable member

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/text.h"
 #include "ctl/cli/exit.h"
+#include "server/diagnosis/manual.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -58,6 +60,11 @@ Limits limits_of(Context& c) {
   return l;
 }
 
+std::string table_cell(const std::string& text) {
+  const bool is_plain = std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~' && c != '"'; });
+  return text.empty() ? "-" : is_plain ? text : go_quote(text);
+}
+
 std::string columns(const std::vector<std::string>& header, const std::vector<std::vector<std::string>>& rows) {
   std::vector<size_t> widths;
   for (const std::string& h : header) widths.push_back(width_of(h));
@@ -83,6 +90,7 @@ void print_findings(const Findings& findings, Level least) {
     std::string member = f.member.empty() ? "" : f.member + (is_subject ? " " : ": ");
     printf("  %-4s  %s: %s%s\n", level_name(f.level), f.check.c_str(), member.c_str(), f.text.c_str());
     if (!f.advice.empty()) printf("        -> %s\n", f.advice.c_str());
+    if (const std::string page = page_of(f); !page.empty()) printf("           See %s\n", page.c_str());
   }
 }
 
@@ -93,6 +101,7 @@ nlohmann::ordered_json findings_json(const Findings& findings, Level least) {
     if (!f.member.empty()) one["member"] = f.member;
     one["text"] = f.text;
     if (!f.advice.empty()) one["advice"] = f.advice;
+    if (const std::string page = page_of(f); !page.empty()) one["page"] = page;
     out.push_back(std::move(one));
   }
   return out;

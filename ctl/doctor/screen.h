@@ -19,6 +19,8 @@ void add_survey_flags(Command& command);  // --metrics-urls and the limits of fi
 SurveyOptions survey_options(Context& context);
 Limits limits_of(Context& context);
 
+// Quotes a text with spaces or control characters, and returns "-" for an empty one.
+std::string table_cell(const std::string& text);
 // Left-aligned columns, two blanks between them; each line with its end.
 std::string columns(const std::vector<std::string>& header, const std::vector<std::vector<std::string>>& rows);
 

@@ -13,6 +13,7 @@
 #include "ctl/client/address.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/outage.h"
+#include "proto/console.grpc.pb.h"
 #include "proto/replication.grpc.pb.h"
 
 namespace fairlead::ctl {
@@ -124,7 +125,9 @@ class Surveyor {
     v.round_trip_seconds = seconds_since(begin);
     v.error = status.ok() ? "" : diagnose_misconfiguration(options_, endpoint, status);
     if (!status.ok() && v.error.empty()) v.error = short_error(status);
-    if (!login_.ok() && is_transient(login_) && is_etcd_error(status, "user name is empty"))
+    if (is_audit_error(login_) && is_etcd_error(status, "user name is empty"))
+      v.error = "it responds, but refuses logins because its strict audit log cannot be written; free the log's disk";
+    else if (!login_.ok() && is_transient(login_) && is_etcd_error(status, "user name is empty"))
       v.error = "it responds, but the login failed, which needs a quorum with working disks: " + short_error(login_);
     if (is_etcd_error(login_, "corrupt cluster") && is_etcd_error(status, "user name is empty"))
       v.error = "it responds, but refuses logins because it has the alarm CORRUPT; add the other members to --endpoints";
@@ -271,6 +274,16 @@ class Surveyor {
       if (p.page.ok()) p.local_seconds = unix_now() - std::chrono::duration<double>(p.page.latency).count() / 2;
     });
     for (PageOf& p : pages) take_page(p);
+    for_all_at_once(survey_.members, [&](MemberView& v) { ask_for_throttled_users(v); });
+  }
+
+  // This fails without the root role, and then only their number is known.
+  void ask_for_throttled_users(MemberView& v) {
+    using fairleadpb::Diagnostics;
+    if (!v.answers || !v.metrics || v.metrics->value("fairlead_limits_throttled_users") == 0) return;
+    fairleadpb::ActivityResponse activity;
+    if (!ask<Diagnostics>(v.endpoint, &Diagnostics::Stub::Activity, fairleadpb::DiagnosticsRequest(), &activity, short_nanos()).ok()) return;
+    for (const auto& user : activity.throttled_users()) v.throttled_users.push_back({user.name(), user.requests(), user.enforced()});
   }
 
   void take_page(PageOf& p) {

@@ -11,7 +11,7 @@ import shutil
 import signal
 
 import pytest
-from harness import CallError, Cluster, Member, b64, fairleadctl, run, wait_for
+from harness import CallError, Cluster, Member, b64, fairleadctl, free_port, run, wait_for
 
 
 def log_of(member):
@@ -135,7 +135,7 @@ def test_bad_settings_are_refused(work):
     for flags, error in [
         (["--fairlead-audit-log-strict"], "needs --fairlead-audit-log"),
         ([f"--fairlead-audit-log={work / 'a'}", "--fairlead-audit-log-events=write"], "choose from writes"),
-        (["--fairlead-audit-log=/dev/stdout"], "not a regular file"),
+        (["--fairlead-audit-log=/dev/stderr"], "use - for standard output"),
         ([f"--fairlead-audit-log={work / 'pipe'}"], "not a regular file"),
         ([f"--fairlead-audit-log={work}"], "--fairlead-audit-log: "),
         (first.flags, "each member needs its own file"),
@@ -151,6 +151,84 @@ def test_rotation_keeps_the_size(work):
     revisions = [line["revision"] for line in lines_of(member)]
     assert revisions == list(range(revisions[0], 62)) and 20 < len(revisions) < 40
     assert sum(file.stat().st_size for file in log_of(member).parent.iterdir()) <= 1 << 20
+
+
+def test_rotation_keeps_the_mode_the_group_and_a_link(work):
+    member = Member(work)
+    target = work / "shipped.log"
+    target.touch(0o640)
+    with contextlib.suppress(OSError):  # This needs root.
+        os.chown(target, -1, 12345)
+    before = target.stat()
+    (work / "link").symlink_to(target.name)
+    member.start(f"--fairlead-audit-log={work / 'link'}", "--fairlead-audit-log-size=1MiB")
+    for _ in range(10):
+        member.call("kv/txn", {"success": [{"request_put": {"key": b64(f"{i}".ljust(1000, "k"))}} for i in range(30)]})
+    assert "time" in history(member, "0".ljust(1000, "k"))[-1]
+    member.stop()
+    assert (work / "link").is_symlink() and (work / "shipped.log.2").exists()
+    assert {(file.stat().st_mode, file.stat().st_gid) for file in work.glob("shipped.log*")} == {(before.st_mode, before.st_gid)}
+
+
+@pytest.mark.parametrize("path", ["-", "/dev/stdout"])
+def test_lines_on_standard_output_stay_whole_beside_the_log(work, path):
+    member = Member(work, flags=[f"--fairlead-audit-log={path}", "--log-level=debug"], cwd=work).start()
+    for _ in range(20):
+        member.call("kv/txn", {"success": [{"request_put": {"key": b64(f"{i}".ljust(1000, "k"))}} for i in range(30)]})
+    assert "goes to standard output" in member.ctl("audit", code=1).stderr
+    member.stop()
+    assert [record["revision"] for record in member.records() if "changed" in record] == list(range(2, 22))
+    assert not list(work.glob("-*"))
+
+
+def test_repeated_rejections_are_summarized(work):
+    member = start(work)[0]
+    root, app = enable_auth(member, secrets.token_hex(8))
+    for i in range(300):
+        member.request("POST", "/v3/kv/put", {"key": b64(f"key{i}")}, headers={"Authorization": "expired.1"})
+    member.ctl(app, "put", "other", "", code=1)
+    assert "the shortest audit log reaches back to 20" in member.ctl(root, "doctor", "--sample=0s", code=None).stdout
+    puts = [line for line in lines_of(member) if line["operation"] == "KV/Put"]
+    retries = [line for line in puts if line["user"] == ""]
+    assert len(retries) < 30 and sum(line.get("count", 1) for line in retries) == 300
+    assert retries[-1]["keys"][0]["key"] == "key299" and only(puts, user="app")["result"] == "denied"
+
+
+def test_lines_have_the_ids_that_the_server_chose(work):
+    member = start(work, "--enable-v2", "--strict-reconfig-check=false")[0]
+    lease = member.call("lease/grant", {"TTL": 600})["ID"]
+    member.call("lease/grant", {"TTL": 600, "ID": 255})
+    member.call("lock/lock", {"name": b64("lock"), "lease": lease})
+    member.call("election/campaign", {"name": b64("election"), "lease": lease})
+    urls = [{"peerURLs": [f"http://127.0.0.1:{free_port()}"]} for _ in range(2)]
+    learner = member.call("cluster/member/add", urls[0] | {"isLearner": True})["member"]["ID"]
+    voter = member.request("POST", "/v2/members", urls[1]).check().json()["id"]
+    lines, lease = lines_of(member), f"{int(lease):x}"
+    assert [line.get("key") or line["id"] for line in lines] == [
+        lease,
+        "ff",
+        f"lock/{lease}",
+        f"election/{lease}",
+        f"{int(learner):x}",
+        voter,
+    ]
+
+
+def test_a_failing_strict_log_is_named_as_the_cause(work):
+    cluster = start(work, "--fairlead-audit-log-strict", size=3)
+    member = cluster[0]
+    root, _ = enable_auth(member, secrets.token_hex(8))
+    with member.paused():
+        log_of(member).unlink(missing_ok=True)
+        log_of(member).mkdir()
+    member.ctl(root, "put", "key", "", code=None)
+    member.wait_for_log("cannot write the audit log")
+    for command in ["get", "key"], ["put", "key", ""], ["status"]:
+        result = member.ctl(root, *command, code=None)
+        assert result.returncode != 0 and "audit log cannot be written" in result.stdout + result.stderr
+        assert "quorum with working disks" not in result.stdout + result.stderr
+    for _ in range(3):
+        cluster.ctl(root, "put", "key", "through another member")
 
 
 def test_a_failing_rotation_keeps_the_old_files(work):

@@ -352,3 +352,19 @@ def test_recent_changes_name_their_authors_and_can_be_undone(page, work):
     wait_for("the key", lambda: member.get(f"app/{MARKUP}") == "kept")
     page.open(member.url, "usage")
     page.wait_for_text("Quotas", "61 of 100")
+
+
+def test_the_audit_page_filters_and_pages(page, work):
+    member = Member(work, flags=[f"--fairlead-audit-log={work / 'audit.log'}"]).start()
+    member.put(f"first/{MARKUP}", "")
+    for i in range(60):
+        member.put(f"app/{i:02}", "")
+    member.ctl("del", "first/", "--prefix")
+    page.open(member.url, "audit")
+    page.wait_for_text("first/ (prefix)", "app/59", "The log of default reaches back to")
+    page.click("Next page")
+    page.wait_for_text(MARKUP, "app/00", "First page")
+    page.fill("[name=prefix]", "first/\n")
+    page.wait_until("two lines", lambda: len(page.text("tbody tr").split("KV/")) == 3)
+    page.fill("[name=user]", "nobody\n")
+    page.wait_for_text("No line was found")

@@ -123,6 +123,12 @@ def test_links(request):
     assert not errors, "\n".join(errors)
 
 
+def test_the_pages_that_warnings_name_exist():
+    targets = re.findall(r'"(docs/[^"#]+)#?([^"]*)"', (ROOT / "server/diagnosis/manual.cc").read_text())
+    assert targets
+    assert not [(page, anchor) for page, anchor in targets if anchor not in {"", *anchors((ROOT / page).read_text())}]
+
+
 def test_every_page_of_the_docs_is_linked(pages):
     linked = {file for page in pages for file, _ in links(page) if file != page}
     assert not [page for page in pages if (ROOT / "docs") in page.parents and page not in linked]

@@ -1,4 +1,4 @@
-"""Follows the manual from page to page on three machines with systemd: install, add users, back up, restore, replace, upgrade."""
+"""Follows the manual from page to page on three machines with systemd: install, add users, audit, back up, restore, replace, upgrade."""
 
 import re
 
@@ -10,6 +10,7 @@ from steps import Page
 BACKUP = Page("docs/backup.md")
 RECOVERY = Page("docs/recovery.md")
 SECURITY = Page("docs/security.md")
+SHARING = Page("docs/sharing.md")
 UPGRADE = Page("docs/upgrade.md")
 
 
@@ -23,6 +24,14 @@ def next_release(work):
         settings.write("# A new comment.\n")
     run("dpkg-deb", "-Znone", "--build", tree, file)
     return file
+
+
+def turn_on_the_audit_log(reader):
+    for host in reader.members:
+        host.run(SHARING["audit-enable"])
+        reader.admin.retry(UPGRADE["health"])
+    reader.admin.run("fairleadctl put /shop/price 10; fairleadctl del /shop/price")
+    reader.admin.run(SHARING["audit-search"])
 
 
 def backups(admin):
@@ -102,6 +111,9 @@ def test_the_pages_work_one_after_another(site, work):
     data = reader.put("/data/installed", "1")
 
     reader.enable_authentication()
+    reader.check(data)
+
+    turn_on_the_audit_log(reader)
     reader.check(data)
 
     store = Store(site)

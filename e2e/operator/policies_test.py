@@ -29,6 +29,15 @@ def test_limits_change_without_a_restart():
         wait_for("the new limits", lambda: call(cluster.endpoint(), "kv/put", second))
         assert uids(cluster.pods()) == pods
         assert "KV/Put" in fairleadctl(f"--endpoints={cluster.endpoint()}", "history", "/t/a/2").stdout
+        assert "put /t/a/2" in fairleadctl(f"--endpoints={cluster.endpoint()}", "audit", "--result=failed").stdout
+
+        here.patch("flc", cluster.name, {"spec": {"audit": {"output": "Stdout"}}})
+
+        def is_collected():
+            call(cluster.endpoint(), "kv/put", second)
+            return any('"operation":"KV/Put"' in here("logs", pod["metadata"]["name"]) for pod in cluster.pods())
+
+        wait_for("a line in the pod's log", is_collected, 180)
 
 
 def test_podsettings_survive_a_restore():

@@ -57,6 +57,14 @@ def test_the_root_password_is_applied_before_clients_are_served(work):
         assert cluster[0].spawn().wait() == 1 and "1 to 72 bytes" in cluster[0].log()
 
 
+@pytest.mark.parametrize(("content", "password"), [("{}\n\n \n", "{}"), ("{} \r\n\r\n", "{} "), ("a\n{}\n", "a\n{}"), (" \n", " ")])
+def test_blank_lines_after_the_root_password_are_not_part_of_it(work, content, password):
+    secret = secrets.token_hex(8)
+    (work / "password").write_bytes(content.format(secret).encode())
+    member = Member(work, flags=[f"--fairlead-root-password-file={work / 'password'}", "--bcrypt-cost=4"]).spawn()
+    assert wait_for("a login", lambda: member.call("auth/authenticate", {"name": "root", "password": password.format(secret)}))
+
+
 def test_leftover_v2_users_get_no_access_by_default(work):
     (member,) = etcd_cluster(work, 1, "3.5", ["--enable-v2"])
     member.request("PUT", "/v2/keys/old", form={"value": "secret"}).check()

@@ -241,8 +241,12 @@ void add_limits_and_audit(Json& pod, const plan::Target& target, const std::stri
   }
   if (!target.audit.empty()) {
     const Json audit = crd::json_of(target.audit);
-    flags.push_back(std::string("--fairlead-audit-log=") + kVolumePath + "/audit/audit.log");
-    flags.push_back("--fairlead-audit-log-size=" + audit.value("size", "64Mi") + "B");
+    if (audit.value("output", "File") == "Stdout") {
+      flags.emplace_back("--fairlead-audit-log=/dev/stdout");  // Release 0.3 would take "-" for the name of a file.
+    } else {
+      flags.push_back(std::string("--fairlead-audit-log=") + kVolumePath + "/audit/audit.log");
+      flags.push_back("--fairlead-audit-log-size=" + audit.value("size", "64Mi") + "B");
+    }
     if (audit.contains("events"))
       flags.push_back("--fairlead-audit-log-events=" + join(audit["events"].get<std::vector<std::string>>(), ","));
     if (audit.value("strict", false)) flags.emplace_back("--fairlead-audit-log-strict");

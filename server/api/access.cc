@@ -1,96 +1,11 @@
 #include "server/api/access.h"
 
 #include <algorithm>
-#include <unordered_map>
 
 #include "server/mvcc/errors.h"
 
 namespace fairlead::api {
 namespace {
-
-const std::unordered_map<std::string_view, Access>& table() {
-  using enum Access;
-  static const std::unordered_map<std::string_view, Access> classes = {
-      {"/etcdserverpb.KV/Range", kKeys},
-      {"/etcdserverpb.KV/RangeStream", kKeys},
-      {"/etcdserverpb.KV/Put", kKeys},
-      {"/etcdserverpb.KV/DeleteRange", kKeys},
-      {"/etcdserverpb.KV/Txn", kKeys},
-      {"/etcdserverpb.KV/Compact", kAdmin},
-      {"/etcdserverpb.Watch/Watch", kKeys},
-      {"/etcdserverpb.Lease/LeaseGrant", kAnyUser},
-      {"/etcdserverpb.Lease/LeaseRevoke", kAnyUser},
-      {"/etcdserverpb.Lease/LeaseKeepAlive", kKeys},
-      {"/etcdserverpb.Lease/LeaseTimeToLive", kAnyUser},
-      {"/etcdserverpb.Lease/LeaseLeases", kAnyUser},
-      {"/fairleadpb.Probe/Write", kAnyUser},
-      {"/fairleadpb.Top/Look", kAdmin},
-      {"/fairleadpb.Browse/List", kKeys},
-      {"/fairleadpb.Browse/History", kKeys},
-      {"/fairleadpb.Browse/Changes", kKeys},
-      {"/fairleadpb.Browse/Authors", kAnyUser},
-      {"/fairleadpb.Browse/Usage", kKeys},
-      {"/fairleadpb.Browse/Leases", kKeys},
-      {"/fairleadpb.Diagnostics/Session", kDiagnosis},
-      {"/fairleadpb.Diagnostics/Overview", kDiagnosis},
-      {"/fairleadpb.Diagnostics/Samples", kDiagnosis},
-      {"/fairleadpb.Diagnostics/Activity", kAdmin},
-      {"/fairleadpb.Diagnostics/SignIn", kOpen},
-      {"/fairleadpb.Diagnostics/SignOut", kOpen},
-      {"/fairleadpb.KV/Put", kAdmin},  // it drops history, as Compact does
-      {"/fairleadpb.Cluster/ReplaceMember", kAdmin},
-      {"/fairleadpb.Cluster/Endpoints", kOpen},
-      {"/fairleadpb.Replication/Status", kAnyUser},
-      {"/fairleadpb.Replication/ReadChanges", kAdmin},
-      {"/fairleadpb.Replication/ReadMetadata", kAdmin},
-      {"/fairleadpb.Replication/Apply", kAdmin},
-      {"/fairleadpb.Replication/ChangeRole", kAdmin},
-      {"/fairleadpb.Replication/Range", kAdmin},
-      {"/etcdserverpb.Cluster/MemberAdd", kAdmin},
-      {"/etcdserverpb.Cluster/MemberRemove", kAdmin},
-      {"/etcdserverpb.Cluster/MemberUpdate", kAdmin},
-      {"/etcdserverpb.Cluster/MemberPromote", kAdmin},
-      {"/etcdserverpb.Cluster/MemberList", kAnyUser},
-      {"/etcdserverpb.Maintenance/Alarm", kAnyUser},
-      {"/etcdserverpb.Maintenance/Status", kAnyUser},
-      {"/etcdserverpb.Maintenance/Defragment", kAdmin},
-      {"/etcdserverpb.Maintenance/Hash", kAdmin},
-      {"/etcdserverpb.Maintenance/HashKV", kAdmin},
-      {"/etcdserverpb.Maintenance/Snapshot", kAdmin},
-      {"/etcdserverpb.Maintenance/MoveLeader", kAdmin},
-      {"/etcdserverpb.Maintenance/Downgrade", kAdmin},
-      {"/etcdserverpb.Auth/AuthEnable", kAdmin},
-      {"/etcdserverpb.Auth/AuthDisable", kAdmin},
-      {"/etcdserverpb.Auth/AuthStatus", kOpen},
-      {"/etcdserverpb.Auth/Authenticate", kOpen},
-      {"/etcdserverpb.Auth/UserAdd", kAdmin},
-      {"/etcdserverpb.Auth/UserGet", kAnyUser},
-      {"/etcdserverpb.Auth/UserList", kAdmin},
-      {"/etcdserverpb.Auth/UserDelete", kAdmin},
-      {"/etcdserverpb.Auth/UserChangePassword", kAdmin},
-      {"/etcdserverpb.Auth/UserGrantRole", kAdmin},
-      {"/etcdserverpb.Auth/UserRevokeRole", kAdmin},
-      {"/etcdserverpb.Auth/RoleAdd", kAdmin},
-      {"/etcdserverpb.Auth/RoleGet", kAnyUser},
-      {"/etcdserverpb.Auth/RoleList", kAdmin},
-      {"/etcdserverpb.Auth/RoleDelete", kAdmin},
-      {"/etcdserverpb.Auth/RoleGrantPermission", kAdmin},
-      {"/etcdserverpb.Auth/RoleRevokePermission", kAdmin},
-      {"/v3lockpb.Lock/Lock", kKeys},
-      {"/v3lockpb.Lock/Unlock", kKeys},
-      {"/v3electionpb.Election/Campaign", kKeys},
-      {"/v3electionpb.Election/Proclaim", kKeys},
-      {"/v3electionpb.Election/Leader", kKeys},
-      {"/v3electionpb.Election/Observe", kKeys},
-      {"/v3electionpb.Election/Resign", kKeys},
-      {"/grpc.health.v1.Health/Check", kOpen},
-      {"/grpc.health.v1.Health/List", kOpen},
-      {"/grpc.health.v1.Health/Watch", kOpen},
-      {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", kOpen},
-      {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", kOpen},
-  };
-  return classes;
-}
 
 struct HttpRoute {
   std::string_view path;  // A final * matches anything.
@@ -136,11 +51,6 @@ std::optional<HttpAccess> http_access_of(std::string_view path, HttpPort port) {
     return HttpAccess::kDiscovery;
   // The v2 API redirects a path such as //v2/keys.
   return path.find("v2/") != std::string_view::npos ? std::optional(HttpAccess::kV2) : std::nullopt;
-}
-
-const Access* access_of(std::string_view path) {
-  auto it = table().find(path);
-  return it == table().end() ? nullptr : &it->second;
 }
 
 Status AccessControl::open(std::string_view auth_token) {
@@ -308,8 +218,7 @@ std::unique_ptr<net::CallHandler> AccessControl::open_authorized(Access access, 
 
 void AccessControl::guard(net::Router& router) {
   for (const auto& route : router.routes()) {
-    const Access* known = access_of(route->path);
-    Access access = known ? *known : Access::kAdmin;
+    Access access = method_of(route->path).access;
     if (access == Access::kOpen) continue;
     if (route->unary) {
       auto inner = std::make_shared<net::UnaryMethod>(std::move(route->unary));

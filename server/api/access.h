@@ -1,6 +1,6 @@
 // Who may call what: every gRPC method has a class, and AccessControl wraps each method of the router with the check of
 // its class. A method without a class is the administrator's alone, and auth_test.cc fails until it has one:
-// a new service adds its lines to the table in access.cc.
+// a new service adds its lines to the table in methods.cc.
 //
 //   kOpen      no identity is asked for (a token that is not valid is still refused where etcd refuses it)
 //   kAnyUser   any authenticated user; the handler may ask for more
@@ -24,15 +24,11 @@
 #include "server/api/audit.h"
 #include "server/api/identity.h"
 #include "server/api/local_logins.h"
+#include "server/api/methods.h"
 #include "server/net/router.h"
 #include "server/node/node.h"
 
 namespace fairlead::api {
-
-enum class Access : uint8_t { kOpen, kAnyUser, kDiagnosis, kAdmin, kKeys };
-
-// Null: the method has no class.
-const Access* access_of(std::string_view path);
 
 // An HTTP path is served only if it has a class.
 enum class HttpAccess : uint8_t {

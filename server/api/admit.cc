@@ -17,31 +17,10 @@ constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a str
 // member therefore serves new keep-alive streams for this long.
 constexpr io::Nanos kKeepAliveGrace = io::kSecond;
 
-constexpr std::string_view kSnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
-
-bool is_wait(std::string_view path) {
-  return path == "/v3lockpb.Lock/Lock" || path == "/v3electionpb.Election/Campaign";
-}
-bool is_download(std::string_view path) { return path == kSnapshotMethod || path == "/etcdserverpb.KV/RangeStream"; }
-
-// Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
-bool served_when_fenced(std::string_view path) {
-  return !uses_keys(path) && path != kSnapshotMethod && !path.starts_with("/etcdserverpb.Auth/") &&
-         !path.starts_with("/fairleadpb.Replication/");
-}
-
 // etcd's Go client retries KeepAliveOnce only after an error whose message is not one of etcd's.
 Status err_stopping() { return unavailable("fairlead: the member is stopping; try another one"); }
 
 }  // namespace
-
-bool uses_keys(std::string_view path) {
-  for (std::string_view service :
-       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/v3lockpb.Lock/",
-        "/v3electionpb.Election/", "/fairleadpb.KV/", "/fairleadpb.Browse/"})
-    if (path.starts_with(service)) return true;
-  return false;
-}
 
 bool is_fenced(const node::Node& node) {
   return state::is_fenced(node.state().alarms(), node.members(), node.state().feature_level(), node.member_id());
@@ -59,8 +38,8 @@ Admission::~Admission() {
   world_.loop->cancel_timer(keep_alive_grace_timer_);
 }
 
-Status Admission::admit(net::ServerCall& call, const Bytes* request) {
-  if (Status s = check_method_allowed(call.path()); !s.is_ok()) return s;
+Status Admission::admit(net::ServerCall& call, const Method& method, const Bytes* request) {
+  if (Status s = check_method_allowed(method); !s.is_ok()) return s;
   std::string_view version = call.metadata("client-api-version");
   if (!version.empty() && !is_utf8(version)) return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
   count_client_version(request != nullptr, version);
@@ -68,31 +47,27 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   if (needs_leader && !node_.has_leader()) return retryable_if_stopping(node_, node::err_no_leader());
   // A proxy checks the cluster's health with a read, which would succeed although no write can commit.
   if (!call.metadata("fairlead-health-check").empty()) RETURN_IF_ERROR(node_.progress().check_writes());
-  if (request && !is_wait(call.path())) return {};
+  if (request && method.duration != Duration::kWait) return {};
   const io::Nanos now = world_.loop->now();
-  if (refuses_endless_calls_ && !may_complete(call.path(), now)) return request ? node::err_stopped() : err_stopping();
+  if (refuses_endless_calls_ && !may_complete(method, now)) return request ? node::err_stopped() : err_stopping();
   if (streams_.size() >= streams_prune_at_) {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
     streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
   }
-  streams_.push_back({call.ref(), needs_leader && !request, request != nullptr, now});
+  streams_.push_back({call.ref(), &method, needs_leader && !request, request != nullptr, now});
   if (timer_ == 0) schedule_check();
   return {};
 }
 
-Status Admission::check_method_allowed(std::string_view path) const {
+Status Admission::check_method_allowed(const Method& method) const {
   FAILPOINT(afterIsMemberExist);
-  if (is_fenced(node_) && !served_when_fenced(path)) return state::err_fenced();
+  if (is_fenced(node_) && method.data != Data::kNone) return state::err_fenced();
   const state::Replication& replication = node_.state().replication();
-  if (!replication.readable() && (uses_keys(path) || (!replication.has_complete_copy() && path == kSnapshotMethod)))
+  if (!replication.readable() &&
+      (method.data == Data::kKeys || (!replication.has_complete_copy() && method.data == Data::kSnapshot)))
     return replication.rejection();
-  if (node_.gated() && uses_keys(path)) RETURN_IF_ERROR(node_.check_gate());
-  if (!node_.is_learner()) return {};
-  bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
-                path.starts_with("/fairleadpb.Browse/") || path.starts_with("/fairleadpb.Diagnostics/") ||
-                path == "/fairleadpb.Replication/Status" ||
-                path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
-  return served ? Status() : node::err_not_for_learner();
+  if (node_.gated() && method.data == Data::kKeys) RETURN_IF_ERROR(node_.check_gate());
+  return method.on_learner == OnLearner::kRejected && node_.is_learner() ? node::err_not_for_learner() : Status();
 }
 
 void Admission::count_client_version(bool unary, std::string_view version) {
@@ -128,18 +103,18 @@ void Admission::on_role_changed() {
                                      : replication.rejection(),
               [this](const OpenStream& s) {
                 return !s.call->done() && !s.is_wait &&
-                       (uses_keys(s.call->path()) || !check_method_allowed(s.call->path()).is_ok());
+                       (s.method->data == Data::kKeys || !check_method_allowed(*s.method).is_ok());
               });
 }
 
-bool Admission::may_complete(std::string_view path, io::Nanos opened) const {
-  if (path != "/etcdserverpb.Lease/LeaseKeepAlive") return is_download(path);
+bool Admission::may_complete(const Method& method, io::Nanos opened) const {
+  if (method.duration != Duration::kKeepAlive) return method.duration == Duration::kFinite;
   return keep_alive_grace_timer_ != 0 && world_.loop->now() - opened < kKeepAliveGrace;
 }
 
 void Admission::end_endless_streams() {
   end_streams(err_stopping(), [this](const OpenStream& s) {
-    return s.call->done() || (!s.is_wait && !may_complete(s.call->path(), s.opened));
+    return s.call->done() || (!s.is_wait && !may_complete(*s.method, s.opened));
   });
 }
 
@@ -164,7 +139,7 @@ void Admission::schedule_check() {
       end_streams(node::err_no_leader(), [](const OpenStream& stream) { return stream.needs_leader; });
     if (is_fenced(node_))
       end_streams(state::err_fenced(),
-                  [this](const OpenStream& s) { return !s.is_wait && !check_method_allowed(s.call->path()).is_ok(); });
+                  [this](const OpenStream& s) { return !s.is_wait && !check_method_allowed(*s.method).is_ok(); });
     if (!streams_.empty()) return schedule_check();
     timer_ = 0;  // An idle member needs no wakeup for this.
     checks_without_leader_ = 0;

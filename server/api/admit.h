@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/api/methods.h"
 #include "server/io/io.h"
 #include "server/net/call.h"
 #include "server/node/node.h"
@@ -31,9 +32,6 @@ bool is_fenced(const node::Node& node);
 // stopping etcd has closed the connection by then. This returns an error that the client retries in the same way.
 Status retryable_if_stopping(const node::Node& node, const Status& status);
 
-// Returns whether the method belongs to a service that reads or writes keys or leases.
-bool uses_keys(std::string_view path);
-
 class Admission {
  public:
   Admission(const io::World& world, const node::Node& node);
@@ -42,7 +40,7 @@ class Admission {
   ~Admission();
 
   // The router calls this before each RPC. `request` is null for a stream.
-  Status admit(net::ServerCall& call, const Bytes* request);
+  Status admit(net::ServerCall& call, const Method& method, const Bytes* request);
   void on_role_changed();  // ends the streams that depend on the cluster's replication role
   // For a shutdown: ends and refuses the calls that need not end by themselves, such as watches and waits for a lock.
   void end_endless_calls();
@@ -51,15 +49,15 @@ class Admission {
  private:
   struct OpenStream {
     net::CallRef call;
+    const Method* method = nullptr;
     bool needs_leader = false;  // the stream is closed when the leader is lost
     bool is_wait = false;       // a unary call that waits for a lock or an election
     io::Nanos opened = 0;
   };
 
-  // A learner serves Range (serializable), Status, Snapshot and the console's services only.
-  Status check_method_allowed(std::string_view path) const;
+  Status check_method_allowed(const Method& method) const;
   // Returns whether a stopping member still serves a call that was opened at that time.
-  bool may_complete(std::string_view path, io::Nanos opened) const;
+  bool may_complete(const Method& method, io::Nanos opened) const;
   void end_endless_streams();
   void count_client_version(bool unary, std::string_view version);
   void end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches);

@@ -33,7 +33,7 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
       requests_(world, node, options.warning_unary_request, tracer_.get()),
       audit_(options.audit_log ? std::make_unique<CallAudit>(world, node, access_, *options.audit_log, requests_)
                                : nullptr),
-      rate_limiter_(world),
+      rates_(world, node, access_),
       kv_(world, node, access_),
       watch_(world, node, access_, audit_.get()),
       lease_(world, node, access_),
@@ -69,12 +69,10 @@ HttpAudit Api::http_audit(const ApiOptions& options) {
       };
 }
 
-// A rate limit must not make leases expire, keep locks from being released, or end all watches of a client.
 Status Api::admit(net::ServerCall& call, const net::Router::Route& route, const Bytes* request) {
-  RETURN_IF_ERROR(admission_.admit(call, request));
-  if (rate_limiter_.has_limits() && uses_keys(route.path) && route.method != "LeaseKeepAlive" &&
-      route.method != "LeaseRevoke" && route.method != "Unlock" && route.method != "Resign" && route.method != "Watch")
-    RETURN_IF_ERROR(rate_limiter_.admit(access_.caller_name(call)));
+  const Method& method = method_of(route.path);
+  RETURN_IF_ERROR(admission_.admit(call, method, request));
+  RETURN_IF_ERROR(rates_.admit(call, method));
   return audit_ ? audit_->admit(route, request) : Status();
 }
 
@@ -97,6 +95,8 @@ void Api::add_client_routes(net::Router& router) {
   add_reflection_routes(router);
   auth_.add_routes(router);
   access_.guard(router);  // must follow the registration of all methods
+  rates_.guard(router);
+  for (const auto& route : router.routes()) route->is_endless = method_of(route->path).duration != Duration::kFinite;
   router.set_observer(audit_ ? static_cast<net::CallObserver*>(audit_.get()) : &requests_);
   add_client_endpoints(router, router);
 }

@@ -28,11 +28,11 @@
 #include "server/api/metrics.h"
 #include "server/api/peer_endpoints.h"
 #include "server/api/probe.h"
+#include "server/api/rate_limits.h"
 #include "server/api/replication.h"
 #include "server/api/snapshot.h"
 #include "server/api/top.h"
 #include "server/api/watch.h"
-#include "server/limits/rate_limiter.h"
 #include "server/telemetry/request_log.h"
 #include "server/telemetry/tracer.h"
 
@@ -103,7 +103,7 @@ class Api {
   const MaintenanceService& maintenance() const { return maintenance_; }
   telemetry::RequestLog& requests() { return requests_; }
   CallAudit* audit() { return audit_.get(); }  // null without an audit log
-  limits::RateLimiter& rate_limiter() { return rate_limiter_; }
+  limits::RateLimiter& rate_limiter() { return rates_.limiter(); }
 
   void end_endless_calls() { admission_.end_endless_calls(); }
   void on_role_changed() { admission_.on_role_changed(); }
@@ -126,7 +126,7 @@ class Api {
   std::unique_ptr<telemetry::Tracer> tracer_;  // null: no tracing
   telemetry::RequestLog requests_;
   std::unique_ptr<CallAudit> audit_;
-  limits::RateLimiter rate_limiter_;
+  CallRates rates_;
 
   KvService kv_;
   WatchService watch_;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 
 #include "base/join.h"
@@ -147,23 +148,6 @@ void add_other_fields(audit::Line& line, const net::Router::Route& route, std::s
 
 }  // namespace
 
-audit::Event event_of_method(const net::Router::Route& route) {
-  const std::string& method = route.method;
-  if (is_one_of(method, {"Put", "DeleteRange", "Txn", "LeaseGrant", "LeaseRevoke", "Lock", "Unlock", "Campaign",
-                         "Proclaim", "Resign", "Apply"}))
-    return audit::kWrites;
-  if (is_one_of(method, {"Authenticate", "SignIn", "SignOut"})) return audit::kLogins;
-  if (method == "Snapshot") return audit::kSnapshots;
-  const bool reads =
-      route.service.starts_with("grpc.") ||
-      is_one_of(route.service, {"fairleadpb.Browse", "fairleadpb.Diagnostics", "fairleadpb.Probe", "fairleadpb.Top"}) ||
-      is_one_of(method, {"Range",       "RangeStream", "Watch",    "LeaseKeepAlive", "LeaseTimeToLive",
-                         "LeaseLeases", "Leader",      "Observe",  "MemberList",     "Endpoints",
-                         "Status",      "Hash",        "HashKV",   "AuthStatus",     "UserGet",
-                         "UserList",    "RoleGet",     "RoleList", "ReadChanges",    "ReadMetadata"});
-  return reads ? audit::kReads : audit::kAdmin;
-}
-
 bool is_read_only(const net::Router::Route& route, std::string_view request) {
   if (route.method == "Alarm") {
     etcdserverpb::AlarmRequest alarm;
@@ -196,6 +180,25 @@ void add_request_fields(audit::Line& line, const net::Router::Route& route, std:
     return;
   }
   add_other_fields(line, route, request);
+}
+
+void add_response_fields(audit::Line& line, const net::Router::Route& route, std::string_view request,
+                         std::string_view response) {
+  enum : uint32_t { kLeaseId = 2, kMember = 2, kMemberId = 1, kLockKey = 2, kLeader = 2, kLeaderKey = 2 };
+  const ProtoMessage message(response);
+  const std::string_view method = route.method;
+  if (method == "LeaseGrant" && ProtoMessage(request).number(kLeaseId) == 0)
+    line.text("id", hex(message.number(kLeaseId)));
+  if (method == "MemberAdd" || method == "ReplaceMember")
+    line.text(method == "MemberAdd" ? "id" : "new_id", hex(ProtoMessage(message.bytes(kMember)).number(kMemberId)));
+  if (method == "Lock") line.text("key", message.bytes(kLockKey));
+  if (method == "Campaign") line.text("key", ProtoMessage(message.bytes(kLeader)).bytes(kLeaderKey));
+}
+
+void add_response_fields(audit::Line& line, std::string_view path, const net::HttpResponse& response) {
+  if (!path.starts_with("/v2/members") || response.status != 201) return;
+  const auto member = nlohmann::json::parse(response.body.view(), nullptr, false);
+  if (member.contains("id") && member["id"].is_string()) line.text("id", member["id"].get<std::string>());
 }
 
 int64_t revision_of_response(const net::Router::Route& route, std::span<const Bytes> response) {

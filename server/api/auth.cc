@@ -69,7 +69,8 @@ void AuthService::propose_change(net::CallRef call, const state::AuthChange& cha
                          if (!status.is_ok()) return call->finish(status);
                          log_auth_change(*world_.log, requester, logged);
                          call->reply(encode_header_only(header()));
-                       });
+                       },
+                       call_active(call));
 }
 
 void AuthService::hash_password_and_propose(net::CallRef call, std::string password, state::AuthChange change) {
@@ -179,7 +180,8 @@ void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {
                        [this, attempt, reply_with, letters = change.token](const Status& status, Index entry) {
                          if (!status.is_ok()) return attempt->call->finish(retryable_if_stopping(node_, status));
                          reply_with(letters + "." + std::to_string(entry.value));
-                       });
+                       },
+                       call_active(attempt->call));
 }
 
 // ---- users

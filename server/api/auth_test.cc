@@ -187,11 +187,11 @@ class AuthTest : public ::testing::Test {
 
 // ---- who may call what
 
-// A method that is added gets its line in access.cc, or this fails.
+// A method that is added gets its line in methods.cc, or this fails.
 TEST_F(AuthTest, EveryMethodHasAClass) {
   make(1);
   EXPECT_GE(members[0].router.routes().size(), 30u);
-  for (const auto& route : members[0].router.routes()) EXPECT_NE(access_of(route->path), nullptr) << route->path;
+  for (const auto& route : members[0].router.routes()) EXPECT_EQ(method_of(route->path).path, route->path);
 }
 
 // CVE-2026-33413: calls that forgot to ask. Every method of the table that is served, by everybody who should not.
@@ -203,7 +203,7 @@ TEST_F(AuthTest, EveryClassIsEnforced) {
   ASSERT_EQ(log_in("bob", "bob-pw", &bob), Status());
   for (const auto& route : members[0].router.routes()) {
     SCOPED_TRACE(route->path);
-    const Access access = *access_of(route->path);
+    const Access access = method_of(route->path).access;
     auto ask = [&](const std::string& token) {
       if (route->unary) return call<AuthEnableResponse>(route->path, AuthEnableRequest(), token);
       Collector& out = collector();

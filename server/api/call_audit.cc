@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "server/api/audit_fields.h"
 #include "server/mvcc/errors.h"
 #include "server/net/websocket.h"
@@ -17,11 +18,6 @@ using audit::Outcome;
 constexpr std::string_view kReasonAuditFailing = "AUDIT_LOG_FAILING";
 constexpr std::string_view kAuditFailing =
     "fairlead: the audit log cannot be written, and --fairlead-audit-log-strict is set; try another member";
-
-bool is_probe_or_keep_alive(const net::Router::Route& route) {
-  return route.service == "fairleadpb.Probe" || route.service == "grpc.health.v1.Health" ||
-         route.method == "LeaseKeepAlive" || route.method == "Status";
-}
 
 // The lock and election services pass on only the text of an error.
 bool has_text_of(const Status& status, std::initializer_list<Status> errors) {
@@ -77,6 +73,7 @@ class CallAudit::HttpReply final : public net::HttpReply {
   void end() override { reply_->end(); }
   size_t queued_bytes() const override { return reply_->queued_bytes(); }
   bool alive() const override { return reply_->alive(); }
+  bool may_be_gone() const override { return reply_->may_be_gone(); }
   void on_gone(std::function<void()> callback) override { reply_->on_gone(std::move(callback)); }
   std::unique_ptr<net::WebSocket> upgrade(const net::HttpRequest& request, const net::HttpHeaders& headers) override {
     return reply_->upgrade(request, headers);
@@ -87,27 +84,23 @@ class CallAudit::HttpReply final : public net::HttpReply {
     const Outcome outcome = outcome_of_http(request_.path, response.status, request_.event);
     if (!audit_.selects(request_.event, outcome)) return;
     audit::Line& line = audit_.line_;
-    line.begin(audit_.world_.loop->wall_ms(), request_.user(outcome == Outcome::kDenied), request_.address,
-               request_.operation);
+    const std::string user = request_.user(outcome == Outcome::kDenied);
+    line.begin(audit_.world_.loop->wall_ms(), user, request_.address, request_.operation);
     line.text("path", request_.path);
+    add_response_fields(line, request_.path, response);
     line.outcome(outcome);
     line.number("status", response.status);
     for (const auto& [name, value] : response.headers)
       if (name == "X-Etcd-Index") line.number("index", parse_integer<int64_t>(value).value_or(0));
     line.number("request_bytes", static_cast<int64_t>(request_.bytes));
     line.number("response_bytes", static_cast<int64_t>(response.body.size()));
-    audit_.log_.append(line.finish());
+    audit_.finish_line(outcome, user, request_.address, request_.operation, response.status);
   }
 
   CallAudit& audit_;
   const Request request_;
   net::HttpReplyPtr reply_;
 };
-
-audit::Event CallAudit::event_of(const net::Router::Route& route) {
-  const auto known = events_.find(&route);
-  return known != events_.end() ? known->second : events_[&route] = event_of_method(route);
-}
 
 bool CallAudit::selects(audit::Event event, Outcome outcome) const {
   return (log_.options().events & (event | (outcome == Outcome::kDenied ? audit::kDenials : 0))) != 0;
@@ -120,9 +113,10 @@ bool CallAudit::must_reject(audit::Event event) {
 }
 
 Status CallAudit::admit(const net::Router::Route& route, const Bytes* request) {
-  if (!log_.options().strict || !log_.is_failing() || is_probe_or_keep_alive(route)) return {};
+  if (!log_.options().strict || !log_.is_failing()) return {};
+  if (method_of(route.path).strict_audit == StrictAudit::kServes) return {};
   const bool only_reads = request != nullptr && is_read_only(route, request->view());
-  if (!must_reject(only_reads ? audit::kReads : event_of(route))) return {};
+  if (!must_reject(only_reads ? audit::kReads : method_of(route.path).event)) return {};
   return unavailable(std::string(kAuditFailing)).with_reason(kReasonAuditFailing);
 }
 
@@ -148,7 +142,7 @@ void CallAudit::on_request(net::ServerCall& call, const net::Router::Route& rout
   next_.on_request(call, route, request);
   if (route.kind == net::MethodKind::kBidi) return;
   call.note().audited_request = request;
-  if (selects(event_of(route))) call.note().user = access_.caller_name(call);
+  if (selects(method_of(route.path).event)) call.note().user = access_.caller_name(call);
 }
 
 void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, const Status& status,
@@ -156,7 +150,7 @@ void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, c
   next_.on_end(call, route, status, reply);
   net::CallNote& note = call.note();
   const Bytes request = std::exchange(note.audited_request, Bytes());
-  audit::Event event = event_of(route);
+  audit::Event event = method_of(route.path).event;
   if (event != audit::kReads && note.written_revision == 0 && is_read_only(route, request.view()))
     event = audit::kReads;
   const Outcome outcome = outcome_of(status, event, note);
@@ -165,8 +159,10 @@ void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, c
 
   if (note.user.empty()) note.user = access_.caller_name(call);
   const std::string_view path = route.path;
-  line_.begin(world_.loop->wall_ms(), note.user, call.peer_address(), path.substr(path.rfind('.') + 1));
+  const std::string_view operation = path.substr(path.rfind('.') + 1);
+  line_.begin(world_.loop->wall_ms(), note.user, call.peer_address(), operation);
   add_request_fields(line_, route, request.view(), reply);
+  if (!reply.empty()) add_response_fields(line_, route, request.view(), reply.front().view());
   add_outcome(outcome, status);
   if (note.written_revision != 0)
     line_.changed(note.written_revision, node_.state().provenance().timeline());
@@ -176,17 +172,28 @@ void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, c
   for (const Bytes& part : reply) response_bytes += part.size();
   line_.number("request_bytes", static_cast<int64_t>(request.size()));
   if (route.kind == net::MethodKind::kUnary) line_.number("response_bytes", static_cast<int64_t>(response_bytes));
-  log_.append(line_.finish());
+  finish_line(outcome, note.user, call.peer_address(), operation, static_cast<int>(status.code()));
 }
 
 void CallAudit::on_watch(net::ServerCall& call, std::string_view key, std::string_view range_end,
                          const Status& status) {
   const Outcome outcome = outcome_of(status, audit::kReads, call.note());
   if (!selects(audit::kReads, outcome)) return;
-  line_.begin(world_.loop->wall_ms(), access_.caller_name(call), call.peer_address(), "Watch/Watch");
+  const std::string user = access_.caller_name(call);
+  line_.begin(world_.loop->wall_ms(), user, call.peer_address(), "Watch/Watch");
   line_.key("watch", key, range_end);
   add_outcome(outcome, status);
-  log_.append(line_.finish());
+  finish_line(outcome, user, call.peer_address(), "Watch/Watch", static_cast<int>(status.code()));
+}
+
+void CallAudit::finish_line(Outcome outcome, std::string_view user, std::string_view address,
+                            std::string_view operation, int code) {
+  if (outcome == Outcome::kOk || outcome == Outcome::kUnknown) return log_.append(line_.finish());
+  const std::string_view host = address.substr(0, address.rfind(':'));
+  std::string group = std::to_string(code);
+  for (const std::string_view part : {host, operation, user})
+    group.append(" ").append(part.substr(0, audit::kTextBytesMax));
+  log_.append_rejection(group, line_.finish());
 }
 
 // Errors from parsing a request may quote it, so only the server's own messages are logged.
@@ -206,6 +213,9 @@ void CallAudit::add_metrics(telemetry::Page& page) const {
   counter("fairlead_audit_lines_total", "Lines that were accepted for the audit log.", stats.lines);
   counter("fairlead_audit_dropped_lines_total", "Lines of the audit log that were dropped because its buffer was full.",
           stats.dropped_lines);
+  counter("fairlead_audit_summarized_calls_total",
+          "Repeated rejections that the audit log has counted in a summary, instead of writing a line for each.",
+          stats.summarized_calls);
   counter("fairlead_audit_write_errors_total", "Failed attempts to write the audit log.", stats.write_errors);
   counter("fairlead_audit_rejected_requests_total",
           "Requests that strict mode rejected while the audit log was failing.", rejected_);
@@ -213,6 +223,9 @@ void CallAudit::add_metrics(telemetry::Page& page) const {
           "Searches of the audit log that were rejected because four were already running.", stats.searches_rejected);
   page.gauge("fairlead_audit_buffered_bytes", "Bytes of the audit log that have not been written yet.",
              static_cast<double>(log_.buffered_bytes()));
+  if (const std::optional<Timestamp> oldest = parse_rfc3339(log_.oldest_time()))
+    page.gauge("fairlead_audit_oldest_line_timestamp_seconds",
+               "The time of the oldest line in the files of the audit log.", static_cast<double>(oldest->seconds));
   page.gauge("fairlead_audit_failing", "Whether the audit log cannot be written, is stalled, or has a full buffer.",
              log_.is_failing() ? 1 : 0, {{"strict", log_.options().strict ? "true" : "false"}});
 }

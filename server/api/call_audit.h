@@ -8,7 +8,6 @@
 
 #include <functional>
 #include <string>
-#include <unordered_map>
 
 #include "server/api/access.h"
 #include "server/audit/log.h"
@@ -45,17 +44,18 @@ class CallAudit final : public net::CallObserver {
  private:
   class HttpReply;
 
-  audit::Event event_of(const net::Router::Route& route);  // A Txn or an Alarm call may turn out to be a read.
   bool selects(audit::Event event, audit::Outcome outcome = audit::Outcome::kOk) const;
   bool must_reject(audit::Event event);
   void add_outcome(audit::Outcome outcome, const Status& status);
+  // `code` is the gRPC or HTTP status. The arguments decide which rejections count as repeats of each other.
+  void finish_line(audit::Outcome outcome, std::string_view user, std::string_view address, std::string_view operation,
+                   int code);
 
   io::World world_;
   const node::Node& node_;
   AccessControl& access_;
   audit::Log& log_;
   net::CallObserver& next_;
-  std::unordered_map<const net::Router::Route*, audit::Event> events_;  // caches event_of()
   audit::Line line_;
   uint64_t rejected_ = 0;
 };

@@ -29,9 +29,9 @@ void MaintenanceService::add_downgrade(net::Router& router) {
     auto answer = [this, call](const Status& status) { status.is_ok() ? reply_downgrade(call) : call->finish(status); };
     if (request.action() == DowngradeRequest::CANCEL) {
       // One that is not there is cancelled already: etcd answers so too.
-      return node_.barrier().wait([this, answer](const Status& status) {
+      return node_.barrier().wait([this, call, answer](const Status& status) {
         if (!status.is_ok() || !node_.state().cluster_version().downgrade_enabled()) return answer(status);
-        node_.versions().change_version({state::VersionChange::Kind::kCancelDowngrade, {}}, answer);
+        node_.versions().change_version({state::VersionChange::Kind::kCancelDowngrade, {}}, answer, call_active(call));
       });
     }
     bool enable = request.action() == DowngradeRequest::ENABLE;
@@ -39,12 +39,12 @@ void MaintenanceService::add_downgrade(net::Router& router) {
       return call->finish({Code::kUnknown, "etcdserver: unknown method"});
     std::optional<state::ApiLevel> target = state::parse_level(request.version());
     if (!target) return call->finish(invalid_argument("etcdserver: wrong downgrade target version format"));
-    node_.barrier().wait([this, answer, enable, target = *target](const Status& status) {
+    node_.barrier().wait([this, call, answer, enable, target = *target](const Status& status) {
       if (!status.is_ok()) return answer(status);
       Status s = state::check_downgrade(node_.state().cluster_version(), target);
       if (!s.is_ok() || !enable) return answer(s);
       node_.versions().change_version({state::VersionChange::Kind::kEnableDowngrade, state::to_version(target)},
-                                      answer);
+                                      answer, call_active(call));
     });
   });
 }

@@ -194,7 +194,8 @@ void ElectionService::proclaim(net::CallRef call, const Bytes& in) {
                   ProclaimResponse reply;
                   api::fill(reply.mutable_header(), header(result->revision));
                   call->reply(serialize(reply));
-                });
+                },
+                call_active(call));
 }
 
 void ElectionService::resign(net::CallRef call, const Bytes& in) {
@@ -213,7 +214,8 @@ void ElectionService::resign(net::CallRef call, const Bytes& in) {
                   ResignResponse reply;
                   api::fill(reply.mutable_header(), header(result->revision));
                   call->reply(serialize(reply));
-                });
+                },
+                call_active(call));
 }
 
 void ElectionService::leader(net::CallRef call, const Bytes& in) {

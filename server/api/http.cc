@@ -21,6 +21,7 @@ class CorsReply final : public net::HttpReply {
   void end() override { reply_->end(); }
   size_t queued_bytes() const override { return reply_->queued_bytes(); }
   bool alive() const override { return reply_->alive(); }
+  bool may_be_gone() const override { return reply_->may_be_gone(); }
   void on_gone(std::function<void()> callback) override { reply_->on_gone(std::move(callback)); }
   // A WebSocket's answer has none of them, as in etcd: no browser asks for them there.
   std::unique_ptr<net::WebSocket> upgrade(const net::HttpRequest& request, const net::HttpHeaders& headers) override {

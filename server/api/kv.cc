@@ -237,12 +237,13 @@ void KvService::write(net::CallRef call, const state::Caller& who, const Bytes& 
 template <typename Reply, Bytes (*encode)(const Header&, const Reply&)>
 void KvService::write_now(net::CallRef call, const state::Caller& who, size_t bytes, const mvcc::Command& command) {
   const node::WriteWindow::Ticket ticket = node_.proposals().window().begin_write(bytes);
-  node_.propose(who, command,
-                [this, call = std::move(call), ticket](const Status& status, const mvcc::ApplyResult* result) {
-                  node_.proposals().window().end_write(ticket);
-                  if (!status.is_ok()) return fail_write(*this, *call, status);
-                  reply_to_write(*this, *call, *result, encode);
-                });
+  node::CallActive active = call_active(call);
+  auto done = [this, call = std::move(call), ticket](const Status& status, const mvcc::ApplyResult* result) {
+    node_.proposals().window().end_write(ticket);
+    if (!status.is_ok()) return fail_write(*this, *call, status);
+    reply_to_write(*this, *call, *result, encode);
+  };
+  node_.propose(who, command, std::move(done), std::move(active));
 }
 
 void KvService::range(net::CallRef call, const Bytes& in) {
@@ -340,8 +341,8 @@ void KvService::txn(net::CallRef call, const Bytes& in) {
       if (!goes_in_pieces(*result)) return call->reply(encode_txn_response(header(result->revision), *result));
       call->reply(std::span<const Bytes>(encode_txn_pieces(header(result->revision), *result)));
     };
-    auto wanted = [held_by_done = call.get()] { return !held_by_done->done(); };
-    return node_.reads().read_txn(*who, in, std::move(request), std::move(done), wanted, client_of(*call, *who));
+    return node_.reads().read_txn(*who, in, std::move(request), std::move(done), call_active(call),
+                                  client_of(*call, *who));
   }
   hot_keys_.saw_write(first_key(request));
   write<mvcc::TxnResult, encode_txn_response>(std::move(call), *who, in, std::move(request));
@@ -360,7 +361,7 @@ void KvService::compact(net::CallRef call, const Bytes& in) {
     if (physical) return reply_when_compacted(call);
     call->reply(encode_header_only(header(result->revision)));
   };
-  node_.propose(request, std::move(done));
+  node_.propose(request, std::move(done), call_active(call));
 }
 
 // "physical" promises that the revisions are gone, not only unreadable.

@@ -101,7 +101,8 @@ void LeaseService::add_routes(net::Router& router) {
                            reply.set_id(granted.id);
                            reply.set_ttl(granted.ttl);
                            call->reply(serialize(reply));
-                         });
+                         },
+                         call_active(call));
   });
   auto revoke = [this](net::CallRef call, Bytes in) {
     LeaseRevokeRequest request;
@@ -113,7 +114,8 @@ void LeaseService::add_routes(net::Router& router) {
                     if (!status.is_ok()) return call->finish(status);
                     note_revision(*call, *result);
                     call->reply(encode_header_only(header(result->revision)));
-                  });
+                  },
+                  call_active(call));
   };
   router.add_unary("/etcdserverpb.Lease/LeaseRevoke", revoke, net::never_long);
   router.add_stream(

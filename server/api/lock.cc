@@ -34,7 +34,7 @@ void LockService::add_routes(net::Router& router) {
       v3lockpb::UnlockResponse reply;
       fill(reply.mutable_header(), header(result->revision));
       call->reply(serialize(reply));
-    });
+    }, call_active(call));
   });
 }
 

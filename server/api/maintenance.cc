@@ -84,7 +84,8 @@ void MaintenanceService::alarm(net::CallRef call, const Bytes& in) {
   node_.alarm_changes().change(action, {MemberId(request.memberid()), type},
                                [this, answer](const Status& status, const std::vector<state::Alarm>& alarms) {
                                  node_.space().after_measurement([=] { answer(status, alarms); });
-                               });
+                               },
+                               call_active(call));
 }
 
 void MaintenanceService::hash_kv(net::CallRef call, const Bytes& in) {

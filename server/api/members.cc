@@ -48,7 +48,8 @@ void ClusterService::change_members(net::CallRef call, MemberChange change, Fill
         for (const auto& [id, member] : node_.members()) *reply.add_members() = to_proto(member);
         fill_response(reply, *done);
         call->reply(serialize(reply));
-      });
+      },
+      call_active(call));
 }
 
 void ClusterService::replace_member(const net::CallRef& call, const Bytes& in) {

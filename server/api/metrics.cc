@@ -33,6 +33,15 @@ void add_server(telemetry::Page& page, const node::Node& node) {
                "Failed connections to the leader that started no early election because of the rate limit (three in a "
                "row, then one per two election timeouts).",
                static_cast<double>(failovers.limited));
+  page.gauge("fairlead_failover_threshold_seconds",
+             "How long the leader's machine must be silent for an early election, because of recent short outages. It "
+             "is 0 without such outages.",
+             static_cast<double>(node.transport().suspicion_threshold()) / 1e9);
+  page.counter("fairlead_lease_checkpoints_total", "Remaining TTLs of leases that this member has proposed as leader.",
+               static_cast<double>(s.lease_checkpoints));
+  page.counter("fairlead_proposals_canceled_total",
+               "Proposals that were not sent, or not sent again, because their calls had ended.",
+               static_cast<double>(node.proposals().canceled()));
   page.counter("fairlead_proposals_retried_total",
                "Proposals that were submitted again after a leader change or a reconnection.",
                static_cast<double>(node.proposals().retried()));

@@ -79,7 +79,7 @@ void PeerEndpoints::promote(const net::HttpRequest& request, net::HttpReplyPtr r
     node_.membership().change(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));
       shared->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members()))));
-    });
+    }, [shared] { return !shared->may_be_gone(); });
   });
 }
 

@@ -120,7 +120,7 @@ Status serve_apply(const Service& service, const net::CallRef& call, const fairl
   RETURN_IF_ERROR(node.roles().check_feature_level());
   const int64_t time = in.age_ms() < 0 ? 0 : std::max<int64_t>(0, service.world().loop->wall_ms() - in.age_ms());
   node.roles().apply_batch({in.replicator(), in.sequence(), in.more(), in.source_revision(), time, in.batch()},
-                           reply_with_status(node, call));
+                           reply_with_status(node, call), call_active(call));
   return {};
 }
 
@@ -158,7 +158,7 @@ Status serve_role_change(const Service& service, const net::CallRef& call, const
                              {"id", hex(in.id())},
                              {"by-user", by.user},
                              {"remote-address", by.address}});
-  node.roles().change(std::move(change), reply_with_status(node, call));
+  node.roles().change(std::move(change), reply_with_status(node, call), call_active(call));
   return {};
 }
 

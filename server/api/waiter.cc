@@ -58,12 +58,15 @@ void Waiter::acquire(net::CallRef call, Done done) {
     service_.node().lessor().keep_alive(lease_, [](const Status&, int64_t) {});
     return enter(IfExists::kRead);
   }
-  service_.node().lessor().grant(0, kSessionTtlSeconds, [self](const Status& status, const mvcc::ApplyResult* result) {
-    if (self->over_) return;
-    if (!status.is_ok()) return self->finish(status, 0);
-    self->lease_ = std::get<mvcc::LeaseGrantResult>(result->reply).id;
-    self->enter(IfExists::kRead);
-  });
+  service_.node().lessor().grant(
+      0, kSessionTtlSeconds,
+      [self](const Status& status, const mvcc::ApplyResult* result) {
+        if (self->over_) return;
+        if (!status.is_ok()) return self->finish(status, 0);
+        self->lease_ = std::get<mvcc::LeaseGrantResult>(result->reply).id;
+        self->enter(IfExists::kRead);
+      },
+      [this] { return !over_; });
 }
 
 // Creates the key if it does not exist, and reads the current owner. An existing key keeps its place in the queue.
@@ -88,10 +91,12 @@ void Waiter::enter(IfExists if_exists) {
   if (put.ignore_value) put.value = {};
   if (if_exists != IfExists::kRead) txn.failure.push_back(mvcc::RequestOp{put});
   service_.node().propose(
-      caller_, txn, [self = shared_from_this(), if_exists](const Status& status, const mvcc::ApplyResult* result) {
+      caller_, txn,
+      [self = shared_from_this(), if_exists](const Status& status, const mvcc::ApplyResult* result) {
         if (!status.is_ok()) return self->finish(status, 0);
         self->entered(*result, if_exists);
-      });
+      },
+      [this] { return !over_; });
 }
 
 void Waiter::entered(const mvcc::ApplyResult& applied, IfExists if_exists) {

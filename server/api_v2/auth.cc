@@ -145,12 +145,15 @@ void Auth::serve_roles(const Call& call) {
 }
 
 void Auth::change(const Call& call, AuthWriter::Planner planner) {
-  writer_.change(std::move(planner), [this, name = call.name, by_user = call.by_user, address = call.address,
-                                      reply = call.reply](const Result<AuthPlan>& plan) {
-    if (!plan.is_ok()) return respond(reply, plan.status());
-    log_.info(plan->event, {{"name", name}, {"result", plan->body}, {"by-user", by_user}, {"remote-address", address}});
-    respond(reply, plan->body, plan->status);
-  });
+  writer_.change(std::move(planner), call.reply,
+                 [this, name = call.name, by_user = call.by_user, address = call.address,
+                  reply = call.reply](const Result<AuthPlan>& plan) {
+                   if (!plan.is_ok()) return respond(reply, plan.status());
+                   log_.info(
+                       plan->event,
+                       {{"name", name}, {"result", plan->body}, {"by-user", by_user}, {"remote-address", address}});
+                   respond(reply, plan->body, plan->status);
+                 });
 }
 
 // ---- responses

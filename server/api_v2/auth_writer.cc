@@ -14,9 +14,10 @@ bool overtaken(const v2::Error& error) {
 
 }  // namespace
 
-void AuthWriter::change(Planner planner, Done done) {
+void AuthWriter::change(Planner planner, const Reply& reply, Done done) {
   if (changes_.size() >= kAuthChangesMax) return done(node::err_too_many_requests());
-  changes_.push_back({std::move(planner), std::move(done), loop_.now() + node_.config().request_timeout()});
+  changes_.push_back(
+      {std::move(planner), std::move(done), call_active(reply, loop_), loop_.now() + node_.config().request_timeout()});
   if (changes_.size() == 1) plan_next();
 }
 
@@ -34,9 +35,11 @@ void AuthWriter::plan_next() {
   }
 }
 
+// A change that has begun is completed even if its client has left.
 void AuthWriter::write(size_t step) {
   node_.v2().write(plan_.writes.at(step).command(),
-                   lifetime_.guard([this, step](const v2::Outcome& outcome) { on_written(step, outcome.error); }));
+                   lifetime_.guard([this, step](const v2::Outcome& outcome) { on_written(step, outcome.error); }),
+                   step == 0 ? changes_.front().active : nullptr);
 }
 
 // A conflicting write was applied locally before this one, so the next plan sees it.

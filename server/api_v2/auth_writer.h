@@ -9,6 +9,7 @@
 
 #include "base/lifetime.h"
 #include "server/api_v2/auth_plans.h"
+#include "server/api_v2/response.h"
 #include "server/node/node.h"
 
 namespace fairlead::api_v2 {
@@ -24,12 +25,13 @@ class AuthWriter {
   AuthWriter(io::Loop& loop, node::Node& node) : loop_(loop), node_(node) {}
 
   // The caller must first wait until all committed writes are applied locally. `done` may run synchronously.
-  void change(Planner planner, Done done);
+  void change(Planner planner, const Reply& reply, Done done);
 
  private:
   struct Change {
     Planner planner;
     Done done;
+    node::CallActive active;
     io::Nanos deadline = 0;
   };
   void plan_next();

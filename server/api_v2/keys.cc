@@ -35,6 +35,7 @@ void Keys::execute(KeyRequest request, Reply reply) {
 }
 
 void Keys::write(const KeyRequest& request, Reply reply) {
+  node::CallActive active = call_active(reply, loop_);
   auto done = [this, no_value = request.no_value_on_success, reply = std::move(reply)](const v2::Outcome& outcome) {
     if (outcome.error) return reply->send(error_response(outcome.error, outcome.index));
     const v2::Event event = outcome.changes.front().event();
@@ -43,7 +44,7 @@ void Keys::write(const KeyRequest& request, Reply reply) {
     reply->send(
         make_response(created ? 201 : 200, outcome.index, bare ? action_json(event.action) : event_json(event)));
   };
-  node_.v2().write(request.command(), std::move(done));
+  node_.v2().write(request.command(), std::move(done), std::move(active));
 }
 
 void Keys::wait(const KeyRequest& request, Reply reply) {
@@ -54,7 +55,9 @@ void Keys::wait(const KeyRequest& request, Reply reply) {
                               std::to_string(request.wait_index) + "]";
     return reply->send(error_response({v2::ErrorCode::kEventIndexCleared, cause}, tree.index()));
   }
-  reply->send_head(make_response(200, tree.index(), {}));
+  net::HttpResponse head = make_response(200, tree.index(), {});
+  head.is_endless = true;
+  reply->send_head(std::move(head));
   watchers_.add(request, std::move(reply));
 }
 

@@ -116,7 +116,7 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
     audit(*applied, user, address);
     send(*reply, success(*applied));
   };
-  node_.membership().change(std::move(wanted), 0, lifetime_.guard(std::move(done)));
+  node_.membership().change(std::move(wanted), 0, lifetime_.guard(std::move(done)), call_active(reply, loop_));
 }
 
 // Logs the same line as a change through the v3 API.

@@ -15,7 +15,8 @@ namespace fairlead::api_v2 {
 
 class Members {
  public:
-  Members(const io::World& world, node::Node& node, Auth& auth) : log_(*world.log), node_(node), auth_(auth) {}
+  Members(const io::World& world, node::Node& node, Auth& auth)
+      : loop_(*world.loop), log_(*world.log), node_(node), auth_(auth) {}
 
   void serve(const net::HttpRequest& request, Reply reply);
 
@@ -27,6 +28,7 @@ class Members {
   net::HttpResponse error_response(const state::MemberChange& change, const Status& status) const;
   void send(net::HttpReply& reply, net::HttpResponse response) const;
 
+  io::Loop& loop_;
   io::Logger& log_;
   node::Node& node_;
   Auth& auth_;

@@ -13,10 +13,12 @@
 namespace fairlead::audit {
 namespace {
 
+constexpr std::string_view kTimeField = R"({"time":")";
+
 bool needs_escapes(std::string_view bytes) {
   static constexpr auto kIsSpecial = [] {
     std::array<uint8_t, 256> table{};
-    for (size_t c = 0; c < table.size(); ++c) table[c] = c < ' ' || c > '~' || c == '"' || c == '\\';
+    for (size_t c = 0; c < table.size(); ++c) table[c] = is_escaped(static_cast<char>(c));
     return table;
   }();
   uint8_t found = 0;
@@ -25,6 +27,17 @@ bool needs_escapes(std::string_view bytes) {
 }
 
 }  // namespace
+
+std::string line_start(int64_t unix_ms) {
+  return std::string(kTimeField) + format_rfc3339(Timestamp::from_ms(unix_ms), 3);
+}
+
+std::string_view time_of(std::string_view line) {
+  constexpr size_t kTimeSize = std::string_view("2026-01-02T15:04:05.000Z").size();
+  const size_t end = kTimeField.size() + kTimeSize;
+  if (line.size() <= end || !line.starts_with(kTimeField) || line[end] != '"') return {};
+  return line.substr(kTimeField.size(), kTimeSize);
+}
 
 Result<Events> parse_events(std::string_view names) {
   const std::map<std::string, Events> known = {{"writes", kWrites},
@@ -55,9 +68,9 @@ template <typename... Parts>
 }
 
 void Line::begin(int64_t unix_ms, std::string_view user, std::string_view address, std::string_view operation) {
-  if (std::exchange(time_ms_, unix_ms) != unix_ms) time_ = format_rfc3339(Timestamp::from_ms(unix_ms), 3);
+  if (std::exchange(time_ms_, unix_ms) != unix_ms) start_ = line_start(unix_ms);
   size_ = 0;
-  append(R"({"time":")", time_, "\"");
+  append(start_, "\"");
   append_text("user", user);
   append_text("address", address);
   append_text("operation", operation);
@@ -86,10 +99,7 @@ void Line::key(std::string_view operation, std::string_view key, std::string_vie
   append("}");
 }
 
-void Line::outcome(Outcome outcome) {
-  constexpr std::array<std::string_view, 4> kNames = {"ok", "denied", "failed", "unknown"};
-  text("result", kNames.at(static_cast<size_t>(outcome)));
-}
+void Line::outcome(Outcome outcome) { text("result", kOutcomeNames.at(static_cast<size_t>(outcome))); }
 
 void Line::changed(int64_t revision, uint64_t timeline) {
   number("revision", revision);

@@ -1,6 +1,7 @@
 // Builds the lines of the audit log. docs/formats/audit-log.md specifies them.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -21,6 +22,13 @@ constexpr size_t kKeysBytesMax = 32 << 10;  // Further keys of a line are only c
 constexpr std::string_view kChangedField = ",\"changed\":true";
 
 enum class Outcome : uint8_t { kOk, kDenied, kFailed, kUnknown };
+constexpr std::array<std::string_view, 4> kOutcomeNames = {"ok", "denied", "failed", "unknown"};
+
+// Returns whether a line may have this byte of a key or a name in another form.
+constexpr bool is_escaped(char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; }
+// Returns the text with which all lines of that time begin. Earlier lines are less, and all others are greater.
+std::string line_start(int64_t unix_ms);
+std::string_view time_of(std::string_view line);  // returns "" unless the text begins like a line
 
 // One JSON object. It can be reused, so that a line needs no allocation.
 class Line {
@@ -46,7 +54,7 @@ class Line {
   bool in_keys_ = false;
   int64_t keys_omitted_ = 0;
   int64_t time_ms_ = -1;
-  std::string time_;  // time_ms_ as text
+  std::string start_;  // of the lines of time_ms_
 };
 
 }  // namespace fairlead::audit

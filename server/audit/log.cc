@@ -26,6 +26,13 @@ void restore_lock(const Files& files, std::shared_ptr<io::File>& lock) {
     lock = *std::move(again);
 }
 
+void log_warning(io::Logger& log, const Status& warning) {
+  if (warning.is_ok()) return;
+  log.warn(
+      "the new file of the audit log lacks the mode and group of the previous one; add the member's user to that group",
+      {{"error", warning.message()}});
+}
+
 }  // namespace
 
 Log::Log(const io::World& world, io::Workers& workers, Options options)
@@ -35,13 +42,18 @@ Log::Log(const io::World& world, io::Workers& workers, Options options)
       files_{world.disk, options_.path, options_.bytes_max, options_.strict} {}
 
 Status Log::open() {
+  if (options_.write_to_stream) return {};
   io::Disk& disk = *world_.disk;
   const std::string& path = options_.path;
   RETURN_IF_ERROR(make_directory(files_));
-  Status not_a_file = invalid_argument(path + " is not a regular file, which the log needs for rotation and searches");
-  if (path.starts_with("/dev/") && !path.starts_with("/dev/shm/")) return not_a_file;
-  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file,
-                   disk.open(path, disk.exists(path) ? io::OpenMode::kReadWrite : io::OpenMode::kCreate));
+  Status not_a_file = invalid_argument(
+      path + " is not a regular file, which the log needs for rotation and searches; use - for standard output");
+  const std::string target = disk.follow_links(path);
+  if (target.starts_with("/proc/") || (target.starts_with("/dev/") && !target.starts_with("/dev/shm/")))
+    return not_a_file;
+  Status warning;
+  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, open_newest(disk, target, warning));
+  log_warning(*world_.log, warning);
   if (char first = 0; file->read_at(0, {&first, 1}).status().message().ends_with(std::strerror(ESPIPE)))
     return not_a_file;
   Result<std::unique_ptr<io::File>> lock = disk.lock(lock_path(files_));
@@ -50,6 +62,7 @@ Status Log::open() {
   ASSIGN_OR_RETURN(lock_, std::move(lock));
   ASSIGN_OR_RETURN(stats_.dropped_lines, lock_->size());
   gap_lines_ = static_cast<int64_t>(stats_.dropped_lines);
+  oldest_time_ = files_.oldest_time();
   write();
   return {};
 }
@@ -66,12 +79,28 @@ void Log::append(std::string_view line) {
   schedule_write(kWriteDelay);
 }
 
+void Log::append_rejection(std::string_view group, std::string_view line) {
+  if (repeats_.admit(group, line))
+    append(line);
+  else
+    ++stats_.summarized_calls;
+  if (!std::exchange(has_summary_timer_, true))
+    world_.loop->add_timer(world_.loop->now() + kSummaryInterval, lifetime_.guard([this] { write_summaries(); }));
+}
+
+void Log::write_summaries() {
+  has_summary_timer_ = repeats_.end_interval([this](std::string_view line) { append(line); });
+  if (has_summary_timer_)
+    world_.loop->add_timer(world_.loop->now() + kSummaryInterval, lifetime_.guard([this] { write_summaries(); }));
+}
+
 bool Log::is_failing() const {
   return has_failed_ || gap_lines_ > 0 || buffered_bytes() >= kBufferBytesMax ||
          (batch_ && world_.loop->now() - batch_started_ >= kStallTime);
 }
 
 void Log::flush(std::function<void()> done) {
+  repeats_.end_interval([this](std::string_view line) { append(line); });
   if (buffered_bytes() == 0 && gap_lines_ == 0) return world_.loop->post(std::move(done));
   on_flushed_ = std::move(done);
   write();
@@ -101,22 +130,36 @@ void Log::write() {
   }
   batch_started_ = world_.loop->now();
   workers_.run(
-      [batch = batch_, files = files_, had_failed = has_failed_] {
-        restore_lock(files, batch->lock);
-        std::string_view rest = batch->lines, marker = batch->gap_marker;
-        batch->status = files.append(rest);
-        batch->written = batch->lines.size() - rest.size();
-        if (batch->status.is_ok()) batch->status = files.append(marker);
-        const int64_t unwritten = batch->status.is_ok() ? 0 : std::ranges::count(rest, '\n') + batch->gap_lines;
-        if (unwritten > 0 || had_failed || batch->gap_lines > 0)
-          (void)batch->lock->truncate(static_cast<uint64_t>(unwritten));
+      [batch = batch_, files = files_, write_to_stream = options_.write_to_stream, had_failed = has_failed_] {
+        if (write_to_stream)
+          batch->status = batch->write_with(write_to_stream);
+        else
+          batch->write_to(files, had_failed);
       },
       lifetime_.guard([this] { on_written(); }));
+}
+
+Status Log::Batch::write_with(const std::function<Status(std::string_view&)>& write) {
+  std::string_view rest = lines, marker = gap_marker;
+  const Status result = write(rest);
+  written = lines.size() - rest.size();
+  return result.is_ok() ? write(marker) : result;
+}
+
+void Log::Batch::write_to(const Files& files, bool had_failed) {
+  restore_lock(files, lock);
+  status = write_with([&](std::string_view& text) { return files.append(text, warning); });
+  const int64_t unwritten =
+      status.is_ok() ? 0 : std::ranges::count(std::string_view(lines).substr(written), '\n') + gap_lines;
+  if (unwritten > 0 || had_failed || gap_lines > 0) (void)lock->truncate(static_cast<uint64_t>(unwritten));
+  oldest_time = files.oldest_time();
 }
 
 void Log::on_written() {
   const std::shared_ptr<Batch> batch = std::move(batch_);
   lock_ = batch->lock;
+  oldest_time_ = batch->oldest_time;
+  log_warning(*world_.log, batch->warning);
   const bool had_failed = std::exchange(has_failed_, !batch->status.is_ok());
   if (has_failed_) {
     ++stats_.write_errors;
@@ -136,22 +179,24 @@ void Log::on_written() {
   if (!is_complete) schedule_write(kWriteDelay);
 }
 
-void Log::find_authors(Search search, std::function<void(const Search&)> done) {
+void Log::search(VisitLine visit, io::Nanos time_limit, std::function<void(const Status&)> done) {
+  if (options_.write_to_stream)
+    return done({Code::kUnimplemented, "its audit log goes to standard output, so search where that is collected"});
   if (searches_ >= kSearchesMax) {
     ++stats_.searches_rejected;
-    search.status = {Code::kResourceExhausted, "too many searches of the audit log are running"};
-    return done(search);
+    return done({Code::kResourceExhausted, "too many searches of the audit log are running"});
   }
   ++searches_;
-  const auto shared = std::make_shared<Search>(std::move(search));
+  const auto result = std::make_shared<std::pair<Status, std::string>>();
   workers_.run(
-      [shared, files = files_, unwritten = (batch_ ? batch_->lines : "") + buffer_, loop = world_.loop,
-       deadline = world_.loop->now() + kSearchTime] {
-        audit::find_authors(files, unwritten, [&] { return loop->now_precise() > deadline; }, *shared);
+      [result, visit = std::move(visit), files = files_, unwritten = (batch_ ? batch_->lines : "") + buffer_,
+       loop = world_.loop, deadline = world_.loop->now() + time_limit] {
+        *result = {files.scan(unwritten, [&] { return loop->now_precise() > deadline; }, visit), files.oldest_time()};
       },
-      lifetime_.guard([this, shared, done = std::move(done)] {
+      lifetime_.guard([this, result, done = std::move(done)] {
         --searches_;
-        done(*shared);
+        oldest_time_ = result->second;
+        done(result->first);
       }));
 }
 

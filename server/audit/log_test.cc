@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "server/audit/search.h"
 #include "server/io/files.h"
 #include "server/io/sim/world.h"
 
@@ -66,10 +67,31 @@ class AuditLog : public testing::Test {
       if (!line.empty()) parsed.push_back(nlohmann::json::parse(line, nullptr, false));
     return parsed;
   }
-  Search find(std::map<int64_t, uint64_t> wanted) {
-    Search result;
-    run([&] { log_->find_authors({std::move(wanted)}, [&](const Search& search) { result = search; }); });
-    return result;
+  // Returns the users that have created the revisions. `wanted` has their timelines.
+  std::map<int64_t, std::string> find(const std::map<int64_t, uint64_t>& wanted) {
+    const auto search = std::make_shared<AuthorSearch>(AuthorSearch{[wanted](int64_t revision) {
+                                                                      return wanted.contains(revision)
+                                                                                 ? std::optional(wanted.at(revision))
+                                                                                 : std::nullopt;
+                                                                    },
+                                                                    wanted.size()});
+    run([&] {
+      log_->search([search](std::string_view line) { return search->visit(line); }, kSearchTime,
+                   [this](const Status& status) { search_status_ = status; });
+    });
+    std::map<int64_t, std::string> users;
+    for (const auto& [revision, author] : search->found) users[revision] = author.user;
+    return users;
+  }
+  void reject(const std::string& group, int count, io::Nanos then_wait) {
+    run(
+        [&] {
+          for (int i = 0; i < count; ++i) {
+            line_.begin(i, group, "address", "KV/Put");
+            log_->append_rejection(group, line_.finish());
+          }
+        },
+        then_wait);
   }
 
   io::sim::SimWorld sim_{1};
@@ -79,6 +101,7 @@ class AuditLog : public testing::Test {
   std::optional<Log> log_;
   Line line_;
   size_t bytes_ = 0;
+  Status search_status_;
 };
 
 TEST_F(AuditLog, AnyKeyStaysOneLineOfJson) {
@@ -113,11 +136,11 @@ TEST_F(AuditLog, FindsAuthorsOnTheirTimeline) {
   append(10, 1, 2);
   std::map<int64_t, uint64_t> all;
   for (int64_t revision = 1; revision <= 5001; ++revision) all[revision] = 1;
-  const Search search = find(all);
-  EXPECT_EQ(search.found.size(), 5000U);
-  EXPECT_EQ(search.wanted, (std::map<int64_t, uint64_t>{{5001, 1}}));
-  EXPECT_EQ(find({{10, 2}}).found.at(0).user, "user10");
-  EXPECT_TRUE(find({{11, 2}}).found.empty());
+  const auto found = find(all);
+  EXPECT_EQ(found.size(), 5000U);
+  EXPECT_FALSE(found.contains(5001));
+  EXPECT_EQ(find({{10, 2}}).at(10), "user10");
+  EXPECT_TRUE(find({{11, 2}}).empty());
 }
 
 TEST_F(AuditLog, SearchesAreBounded) {
@@ -125,10 +148,57 @@ TEST_F(AuditLog, SearchesAreBounded) {
   append(1, 1);
   workers_.stalled = true;
   for (size_t i = 0; i < kSearchesMax; ++i) find({{1, 1}});
-  EXPECT_EQ(find({{1, 1}}).status.code(), Code::kResourceExhausted);
-  Search late{{{1, 1}}};
-  run([&] { find_authors({world_.disk, "/audit/log"}, "", [] { return true; }, late); });
-  EXPECT_EQ(late.status.code(), Code::kDeadlineExceeded);
+  find({{1, 1}});
+  EXPECT_EQ(search_status_.code(), Code::kResourceExhausted);
+  const Files files{world_.disk, "/audit/log"};
+  run([&] { search_status_ = files.scan("", [] { return true; }, [](std::string_view) { return true; }); });
+  EXPECT_EQ(search_status_.code(), Code::kDeadlineExceeded);
+}
+
+TEST_F(AuditLog, ALineThatIsWrittenDuringAScanIsVisitedOnce) {
+  open();
+  const Files files{world_.disk, "/audit/log"};
+  std::string visited;
+  run([&] {
+    ASSERT_EQ(io::write_synced(*world_.disk, "/audit/log", "a\nb\nd\n"), Status());
+    search_status_ =
+        files.scan("b\nc\n", [] { return false; }, [&](std::string_view line) { return !(visited += line).empty(); });
+  });
+  EXPECT_EQ(visited, "cbda");
+}
+
+TEST_F(AuditLog, ARetryLoopCostsOneLineInEachInterval) {
+  open();
+  for (int round = 0; round < 30; ++round) reject("retrying", 1000, io::kSecond);
+  reject("other", 2, 3 * kSummaryInterval);
+  std::map<std::string, int64_t> calls;
+  for (const nlohmann::json& line : lines()) calls[line["user"]] += line.value("count", 1);
+  EXPECT_EQ(calls, (std::map<std::string, int64_t>{{"other", 2}, {"retrying", 30'000}}));
+  const size_t before = lines().size();
+  EXPECT_LE(before, kRepeatsLogged + 4 + 2);
+  reject("retrying", 5, io::kSecond);
+  EXPECT_EQ(lines().size(), before + 5) << "after a pause, each rejection has its line again";
+}
+
+TEST_F(AuditLog, GroupsOfRejectionsAreBounded) {
+  open();
+  for (size_t group = 0; group < 2 * kRepeatGroupsMax; ++group) reject(std::to_string(group), 1, io::kMillisecond);
+  sim_.run_for(2 * kSummaryInterval);
+  EXPECT_EQ(lines().size(), kRepeatGroupsMax + kRepeatsLogged + 1);
+  EXPECT_EQ(log_->stats().summarized_calls, kRepeatGroupsMax - kRepeatsLogged);
+}
+
+TEST_F(AuditLog, AFilterByPrefixSelectsKeysAndOverlappingRanges) {
+  const auto selects = [&](const std::string& prefix, const std::string& key, const std::string& range_end = "") {
+    line_.begin(0, "user", "address", "KV/DeleteRange");
+    line_.key("delete", key, range_end);
+    LineSearch search({.prefix = prefix}, 1, 1 << 20);
+    search.visit(line_.finish());
+    return !search.lines().empty();
+  };
+  EXPECT_TRUE(selects("b/", "b/1") && selects("b/", "a", "c") && selects("b/", "a", std::string(1, '\0')));
+  EXPECT_TRUE(selects("\xff\n", "\xff\n1") && selects(std::string(2000, 'k'), std::string(3000, 'k')));
+  EXPECT_FALSE(selects("b/", "b") || selects("b/", "a", "b/") || selects("b/", "b0", "c") || selects("\xff", "\xfe"));
 }
 
 TEST_F(AuditLog, LosesNothingToAShortFullDisk) {
@@ -170,7 +240,7 @@ TEST_F(AuditLog, TheNewestLineOfARevisionWins) {
   line_.begin(0, "later", "address", "KV/Put");
   line_.changed(1, 1);
   run([&] { log_->append(line_.finish()); });
-  EXPECT_EQ(find({{1, 1}}).found.at(0).user, "later");
+  EXPECT_EQ(find({{1, 1}}).at(1), "later");
 }
 
 TEST_F(AuditLog, CountsWhatAStalledDiskMakesItDrop) {

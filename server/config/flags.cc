@@ -308,7 +308,7 @@ const Flag kFlags[] = {
      "YAML file with quotas by key prefix and rate limits by user. It is read again when it changes.",
      "e2e/cluster/limits_test.py: test_a_full_prefix_rejects_only_its_own_new_keys"},
     {"Fairlead", "fairlead-audit-log", Kind::kString, field<&Options::fairlead_audit_log>,
-     "File to which the member appends one JSON line for each call that --fairlead-audit-log-events selects. Values, passwords and tokens are never logged.",
+     "File to which the member appends one JSON line for each call that --fairlead-audit-log-events selects, or - for standard output. Values, passwords and tokens are never logged.",
      "e2e/cluster/audit_test.py: test_lines_name_the_caller_and_hide_secrets"},
     {"Fairlead", "fairlead-audit-log-events", Kind::kString, field<&Options::fairlead_audit_log_events>,
      "Comma-separated kinds of call for the audit log: writes, denials, logins, snapshots, admin, reads, or all.",

@@ -16,7 +16,8 @@ const std::vector<Gate> kGates = {
     {"FastLeaseKeepAlive", true, "BETA", "lease keep-alives never wait for Raft entries to be applied", false},
     {"InitialCorruptCheck", false, "ALPHA",
      "at startup, a member compares its hash with those of its peers and does not serve if one differs", true},
-    {"LeaseCheckpoint", false, "ALPHA", "a new leader uses the remaining TTL of a lease instead of its full TTL", true},
+    {"LeaseCheckpoint", false, "ALPHA",
+     "the leader records remaining TTLs periodically (true) or never (false), instead of after half of a TTL", true},
     {"LeaseCheckpointPersist", false, "ALPHA", "lease checkpoints are always persisted", false},
     {"PriorityRequest", false, "ALPHA", "an overloaded member rejects new requests regardless of their type", false},
     {"SetMemberLocalAddr", false, "ALPHA", "the system chooses the local address of connections to peers", false},
@@ -49,10 +50,14 @@ Result<std::map<std::string, bool, std::less<>>> parse(std::string_view settings
   return out;
 }
 
-bool enabled(const std::map<std::string, bool, std::less<>>& set, const Gate& gate) {
+std::optional<bool> setting(const std::map<std::string, bool, std::less<>>& set, const Gate& gate) {
   if (auto own = set.find(gate.name); own != set.end()) return own->second;
   auto all = set.find(std::string_view(gate.stage) == "ALPHA" ? "AllAlpha" : "AllBeta");
-  return all != set.end() ? all->second : gate.on_by_default;
+  return all != set.end() ? std::optional(all->second) : std::nullopt;
+}
+
+bool enabled(const std::map<std::string, bool, std::less<>>& set, const Gate& gate) {
+  return setting(set, gate).value_or(gate.on_by_default);
 }
 
 }  // namespace
@@ -63,6 +68,12 @@ bool gate_enabled(std::string_view settings, std::string_view name) {
   const Gate* gate = find_gate(name);
   auto set = parse(settings);
   return gate && set.is_ok() && enabled(*set, *gate);
+}
+
+std::optional<bool> gate_setting(std::string_view settings, std::string_view name) {
+  const Gate* gate = find_gate(name);
+  const auto set = parse(settings);
+  return gate && set.is_ok() ? setting(*set, *gate) : std::nullopt;
 }
 
 Status check_gates(std::string_view settings, std::vector<std::string>& warnings) {

@@ -2,6 +2,7 @@
 // set what is not set by name.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,8 @@ struct Gate {
 const std::vector<Gate>& all_gates();
 // False for a gate that does not exist: ask only for names of the table.
 bool gate_enabled(std::string_view settings, std::string_view name);
+// Returns nothing if the settings leave the gate at its default.
+std::optional<bool> gate_setting(std::string_view settings, std::string_view name);
 // The form, the names, and what a gate needs of another. Adds a warning for each gate that is set without effect.
 Status check_gates(std::string_view settings, std::vector<std::string>& warnings);
 

@@ -23,7 +23,7 @@ endif()
 
 fairlead_library(fairlead_console
   SOURCES key_view.cc scans.cc surveyor.cc authors.cc browse.cc console.cc overview.cc pages.cc sampler.cc
-  COLD_SOURCES ${assets}
+  COLD_SOURCES audit_lines.cc ${assets}
   DEPS fairlead_api fairlead_diagnosis)
 fairlead_reuse_headers(fairlead_console fairlead_node)
 fairlead_test(console_test SOURCES console_test.cc DEPS fairlead_console node_test_cluster)

@@ -1,5 +1,4 @@
-// Serves Browse.Authors: who created these revisions? A write is logged only by the member that received it, so every
-// member is asked to search its audit log.
+// Serves Browse.Authors from the audit logs: who created these revisions, or who changed this key?
 #pragma once
 
 #include "proto/console.pb.h"
@@ -8,7 +7,7 @@
 
 namespace fairlead::console {
 
-constexpr int kAuthorsMax = 100;  // revisions in one request
+constexpr int kAuthorsMax = 100;  // revisions in one request or response
 
 class AuthorsService final : public api::Service {
  public:
@@ -19,10 +18,8 @@ class AuthorsService final : public api::Service {
 
  private:
   using Found = std::function<void(const fairleadpb::AuthorsResponse&)>;
-  struct Query;
 
-  void ask_members(const net::CallRef& call, const Bytes& in);
-  void add_response(Query& query, MemberId member, const fairleadpb::AuthorsResponse& response);
+  Status ask_members(const net::CallRef& call, const Bytes& in);
   void search(const fairleadpb::AuthorsRequest& request, Found done);
 
   audit::Log* log_;

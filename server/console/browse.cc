@@ -1,5 +1,7 @@
 #include "server/console/browse.h"
 
+#include <set>
+
 #include <algorithm>
 
 #include "proto/serialize.h"
@@ -10,6 +12,18 @@ namespace {
 Status check_separator(const std::string& separator) {
   if (separator.size() <= 1 && separator != "\xff") return {};
   return invalid_argument("fairlead: the separator must be a single byte other than 0xff");
+}
+
+fairleadpb::UsageResponse::Quota quota_of(const node::QuotaRule& rule, std::string prefix,
+                                          const mvcc::PrefixUsage::Usage& usage) {
+  fairleadpb::UsageResponse::Quota quota;
+  quota.set_prefix(std::move(prefix));
+  quota.set_bytes(usage.bytes);
+  quota.set_keys(usage.keys);
+  quota.set_bytes_limit(rule.bytes == INT64_MAX ? 0 : rule.bytes);
+  quota.set_keys_limit(rule.keys == INT64_MAX ? 0 : rule.keys);
+  quota.set_report_only(!rule.enforced);
+  return quota;
 }
 
 void add_quotas(const node::Quotas& quotas, const KeyView& view, std::string_view below, size_t limit,
@@ -23,13 +37,7 @@ void add_quotas(const node::Quotas& quotas, const KeyView& view, std::string_vie
                                   static_cast<double>(usage.keys) / static_cast<double>(rule.keys));
     const std::pair<double, std::string_view> rank(-share, prefix);
     if ((fullest.size() == limit && rank > fullest.rbegin()->first) || !view.may_read_all(prefix)) return;
-    auto& quota = fullest[rank];
-    quota.set_prefix(prefix.substr(0, kNameBytesMax));
-    quota.set_bytes(usage.bytes);
-    quota.set_keys(usage.keys);
-    quota.set_bytes_limit(rule.bytes == INT64_MAX ? 0 : rule.bytes);
-    quota.set_keys_limit(rule.keys == INT64_MAX ? 0 : rule.keys);
-    quota.set_report_only(!rule.enforced);
+    fullest[rank] = quota_of(rule, prefix.substr(0, kNameBytesMax), usage);
     if (fullest.size() > limit) fullest.erase(std::prev(fullest.end()));
   });
   for (auto& [share, quota] : fullest) *response.add_quotas() = std::move(quota);
@@ -49,6 +57,7 @@ void BrowseService::add_routes(net::Router& router) {
   add("History", &BrowseService::history);
   add("Changes", &BrowseService::changes);
   add("Usage", &BrowseService::usage);
+  add("Quotas", &BrowseService::quotas);
   add("Leases", &BrowseService::leases);
 }
 
@@ -129,6 +138,26 @@ Status BrowseService::usage(const net::CallRef& call, const Bytes& in) {
     call->reply(proto::serialize(scan.response));
     return true;
   });
+}
+
+Status BrowseService::quotas(const net::CallRef& call, const Bytes& in) {
+  constexpr int kKeysMax = 1000;
+  fairleadpb::QuotasRequest request;
+  RETURN_IF_ERROR(proto::parse(in, request));
+  if (request.keys_size() > kKeysMax) return invalid_argument("fairlead: ask for at most 1,000 keys at a time");
+  ASSIGN_OR_RETURN(const state::Caller who, caller(call));
+  ASSIGN_OR_RETURN(const KeyView view, view_of(who));
+  const node::Quotas& quotas = node_.quotas();
+  fairleadpb::QuotasResponse response;
+  response.set_has_quotas(!quotas.rules().empty());
+  std::set<std::string> seen;
+  for (const std::string& key : request.keys())
+    quotas.for_each_prefix_of(key, [&](const std::string& prefix, const mvcc::PrefixUsage::Usage& usage) {
+      if (seen.insert(prefix).second && view.may_read_all(prefix))
+        *response.add_matches() = quota_of(quotas.rules()[usage.pattern], prefix, usage);
+    });
+  call->reply(proto::serialize(response));
+  return {};
 }
 
 Status BrowseService::leases(const net::CallRef& call, const Bytes& in) {

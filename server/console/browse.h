@@ -35,6 +35,7 @@ class BrowseService final : public api::Service {
   Status history(const net::CallRef& call, const Bytes& in);
   Status changes(const net::CallRef& call, const Bytes& in);
   Status usage(const net::CallRef& call, const Bytes& in);
+  Status quotas(const net::CallRef& call, const Bytes& in);
   Status leases(const net::CallRef& call, const Bytes& in);
   void reply_with_ttls(const net::CallRef& call, fairleadpb::LeasesResponse leases);
 

@@ -14,11 +14,13 @@ Console::Console(const io::World& world, node::Node& node, api::Api& api)
       sampler_(*world.loop, node, api.requests()),
       browse_(world, node, api.access(), sampler_),
       authors_(world, node, api.access(), api.audit() ? &api.audit()->log() : nullptr),
+      audit_lines_(world, node, api.access(), api.audit() ? &api.audit()->log() : nullptr),
       surveyor_(*world.loop, node, api) {}
 
 void Console::add_routes(net::Router& router, bool pages) {
   browse_.add_routes(router);
   authors_.add_routes(router);
+  audit_lines_.add_routes(router);
   router.add_unary("/fairleadpb.Diagnostics/Session", std::bind_front(&Console::session, this));
   router.add_unary("/fairleadpb.Diagnostics/Overview", std::bind_front(&Console::overview, this));
   router.add_unary("/fairleadpb.Diagnostics/Samples", std::bind_front(&Console::samples, this));
@@ -69,6 +71,7 @@ void Console::activity(const net::CallRef& call, const Bytes&) {
   }
   std::vector<telemetry::SlowRequest> slowest = api_.requests().slowest();
   slowest.resize(std::min(slowest.size(), kSlowRequestsMax));
+  list_throttled_users(api_.rate_limiter(), *response.mutable_throttled_users());
   response.set_slow_requests(telemetry::slow_requests_json(slowest));
   call->reply(proto::serialize(response));
 }

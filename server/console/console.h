@@ -3,6 +3,7 @@
 // Threads: event loop only. It must outlive the net::Server, and be destroyed before the Api.
 #pragma once
 
+#include "server/console/audit_lines.h"
 #include "server/console/authors.h"
 #include "server/console/browse.h"
 #include "server/console/surveyor.h"
@@ -29,6 +30,7 @@ class Console {
   Sampler sampler_;
   BrowseService browse_;
   AuthorsService authors_;
+  AuditLinesService audit_lines_;
   Surveyor surveyor_;
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "server/diagnosis/findings.h"
+#include "server/diagnosis/manual.h"
 #include "server/diagnosis/replication.h"
 
 namespace fairlead::console {
@@ -52,6 +53,7 @@ fairleadpb::OverviewResponse make_overview(const diagnosis::Survey& survey, cons
       out->set_member(finding.member);
       out->set_text(finding.text);
       out->set_advice(finding.advice);
+      out->set_page(page_of(finding));
     }
   }
   for (const diagnosis::MemberView& member : survey.members) {
@@ -66,13 +68,14 @@ fairleadpb::OverviewResponse make_overview(const diagnosis::Survey& survey, cons
   return overview;
 }
 
-void remove_sizes(fairleadpb::OverviewResponse& overview) {
+void remove_details(fairleadpb::OverviewResponse& overview) {
   for (auto& member : *overview.mutable_members()) {
     member.clear_data_bytes();
     member.clear_memory_bytes();
   }
   for (auto& finding : *overview.mutable_findings()) {
-    if (!finding.check().ends_with("quota") && finding.check() != "memory" && finding.check() != "compaction") continue;
+    const std::string& check = finding.check();
+    if (!check.ends_with("quota") && check != "memory" && check != "compaction" && check != "rate-limit") continue;
     finding.set_text("the details need the root role");
     finding.clear_advice();
   }

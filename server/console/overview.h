@@ -8,7 +8,7 @@ namespace fairlead::console {
 
 fairleadpb::OverviewResponse make_overview(const diagnosis::Survey& survey, const diagnosis::Survey& earlier,
                                            int64_t unix_seconds);
-// Removes the figures that depend on keys that a restricted user may not read.
-void remove_sizes(fairleadpb::OverviewResponse& overview);
+// Removes the names of users, and the figures that depend on keys that a restricted user may not read.
+void remove_details(fairleadpb::OverviewResponse& overview);
 
 }  // namespace fairlead::console

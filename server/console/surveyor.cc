@@ -2,6 +2,7 @@
 
 #include "proto/serialize.h"
 #include "server/console/overview.h"
+#include "server/console/scans.h"
 
 namespace fairlead::console {
 namespace {
@@ -22,6 +23,18 @@ std::string checked_metrics(std::string_view page) {
 }
 
 }  // namespace
+
+void list_throttled_users(const limits::RateLimiter& limiter,
+                          google::protobuf::RepeatedPtrField<fairleadpb::ThrottledUser>& out) {
+  constexpr int kUsersMax = 100;
+  for (const limits::RateLimiter::Throttled& user : limiter.throttled()) {
+    if (out.size() == kUsersMax) break;
+    fairleadpb::ThrottledUser& added = *out.Add();
+    added.set_name(user.user.substr(0, kNameBytesMax));
+    added.set_requests(user.requests);
+    added.set_enforced(user.enforced);
+  }
+}
 
 Surveyor::Surveyor(io::Loop& loop, node::Node& node, api::Api& api) : loop_(loop), node_(node), api_(api) {
   node.peer_calls().set_handler(
@@ -74,6 +87,7 @@ void Surveyor::make_report(std::function<void(const std::string&)> done) {
     out.set_metrics(checked_metrics(api_.metrics().text()));
     out.set_read_error(std::string(read.message()));
     out.set_read_nanos(loop_.now() - began);
+    list_throttled_users(api_.rate_limiter(), *out.mutable_throttled_users());
     std::exchange(*once, nullptr)(out.SerializeAsString());
   });
   if (!node_.has_leader()) return loop_.post([report] { report(node::err_no_leader()); });
@@ -91,6 +105,8 @@ void Surveyor::add_report(size_t member, const Status& status, std::string_view 
     view.status = report.status();
     view.read_error = report.read_error();
     view.metrics.emplace(report.metrics());
+    for (const auto& user : report.throttled_users())
+      view.throttled_users.push_back({user.name(), user.requests(), user.enforced()});
     view.round_trip_seconds = std::max(0.0, static_cast<double>(loop_.now() - started_at_ - report.read_nanos()) / 1e9);
     view.clock_error_seconds = view.round_trip_seconds / 2;
     view.clock_ahead_seconds = view.metrics->value("fairlead_unix_time_seconds") + view.clock_error_seconds -
@@ -112,7 +128,7 @@ void Surveyor::finish() {
   }
   fairleadpb::OverviewResponse overview = make_overview(survey_, earlier_, loop_.wall_ms() / 1000);
   for_admins_ = proto::serialize(overview);
-  remove_sizes(overview);
+  remove_details(overview);
   for_users_ = proto::serialize(overview);
   fresh_until_ = loop_.now() + kSurveyLifetime;
   for (const auto& [call, admin] : std::exchange(waiting_, {})) reply_with_overview(call, admin);

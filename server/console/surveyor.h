@@ -8,6 +8,9 @@
 
 namespace fairlead::console {
 
+void list_throttled_users(const limits::RateLimiter& limiter,
+                          google::protobuf::RepeatedPtrField<fairleadpb::ThrottledUser>& out);
+
 class Surveyor {
  public:
   // Also answers the surveys of other members.

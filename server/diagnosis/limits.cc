@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 
 #include "base/join.h"
+#include "base/quota.h"
 #include "base/text.h"
+#include "base/time.h"
 #include "base/units.h"
 
 namespace fairlead::diagnosis {
@@ -59,6 +62,60 @@ void check_quotas(const Metrics& metrics, const std::string& unit, Findings& out
   }
 }
 
+void check_sum_of_quotas(const Survey& survey, Findings& out) {
+  for (const MemberView& member : survey.members) {
+    const double total =
+        member.metrics ? member.metrics->value("fairlead_quota_total_limit_bytes") * kQuotaOvershoot : 0;
+    const int64_t store = member.status.dbsizequota();
+    if (store <= 0 || total <= static_cast<double>(store)) continue;
+    out.push_back({"prefix-quota", Level::kWarn, "",
+                   "the quotas let the prefixes grow to " + format_bytes(static_cast<uint64_t>(std::min(total, 1e19))) +
+                       " together, but the storage quota stops all writes at " +
+                       format_bytes(static_cast<uint64_t>(store)),
+                   "lower the quotas, or raise --quota-backend-bytes above 1.25 times their sum"});
+    return;
+  }
+}
+
+void check_rate_limits(const Survey& survey, Findings& out) {
+  constexpr size_t kNamesMax = 10;
+  std::map<std::string, ThrottledUser> by_name;
+  double unnamed = 0;
+  for (const MemberView& member : survey.members) {
+    if (member.metrics && member.throttled_users.empty())
+      unnamed = std::max(unnamed, member.metrics->value("fairlead_limits_throttled_users"));
+    for (const ThrottledUser& user : member.throttled_users)
+      by_name[user.name] = {user.name, by_name[user.name].requests + user.requests, user.enforced};
+  }
+  std::vector<ThrottledUser> users;
+  users.reserve(by_name.size());
+  for (const auto& [name, user] : by_name) users.push_back(user);
+  std::ranges::stable_sort(users, std::greater(), &ThrottledUser::requests);
+  std::vector<std::string> names;
+  for (const ThrottledUser& user : std::span(users).first(std::min(users.size(), kNamesMax)))
+    names.push_back(go_quote(user.name) + " (" + format_count(static_cast<int64_t>(user.requests), "request") +
+                    (user.enforced ? " rejected)" : ", only reported)"));
+  if (users.size() > kNamesMax) names.push_back("and " + std::to_string(users.size() - kNamesMax) + " more");
+  if (names.empty() && unnamed == 0) return;
+  out.push_back(
+      {"rate-limit", Level::kWarn, "",
+       "above their rate limit in the last ten minutes: " +
+           (names.empty() ? format_count(static_cast<int64_t>(unnamed), "user") + ", whose names need the root role"
+                          : join(names, ", ")),
+       "slow these clients down, or raise their requestsPerSecond in the limits file"});
+}
+
+// The merged logs are complete only from the latest of their starts.
+void add_audit_reach(const Survey& survey, Findings& out) {
+  const auto by_start =
+      group_members(survey, [](const Metrics& m) { return m.value("fairlead_audit_oldest_line_timestamp_seconds"); });
+  if (by_start.empty() || by_start.rbegin()->first == 0) return;
+  out.push_back(
+      {"audit", Level::kOk, "",
+       "the shortest audit log reaches back to " + format_rfc3339({static_cast<int64_t>(by_start.rbegin()->first)}),
+       ""});
+}
+
 void check_audit(const Survey& survey, Findings& out) {
   for (const MemberView& member : survey.members) {
     if (!member.metrics) continue;
@@ -91,7 +148,10 @@ void check_limits_and_audit(const Survey& survey, Findings& out) {
   const auto has_quotas = [](const MemberView& m) { return m.metrics && m.metrics->has("fairlead_quota_used_bytes"); };
   if (const auto member = std::ranges::find_if(survey.members, has_quotas); member != survey.members.end())
     for (const char* unit : {"bytes", "keys"}) check_quotas(*member->metrics, unit, out);
+  check_sum_of_quotas(survey, out);
+  check_rate_limits(survey, out);
   check_audit(survey, out);
+  add_audit_reach(survey, out);
 }
 
 }  // namespace fairlead::diagnosis

@@ -34,6 +34,12 @@ inline constexpr std::string_view kSurveyMetrics[] = {"etcd_debugging_mvcc_compa
                                                       "fairlead_uptime_seconds",
                                                       "process_"};
 
+struct ThrottledUser {
+  std::string name;
+  uint64_t requests = 0;  // above the rate limit
+  bool enforced = true;
+};
+
 // One member, or a given endpoint that belongs to none.
 struct MemberView {
   bool listed = false;   // the cluster knows it
@@ -49,6 +55,7 @@ struct MemberView {
 
   std::optional<Metrics> metrics;
   std::string metrics_error;
+  std::vector<ThrottledUser> throttled_users;  // Only root may ask for their names.
   std::optional<double> clock_ahead_seconds;  // of this machine's clock, half a round trip taken off
   double clock_error_seconds = 0;             // at most so much wrong
 

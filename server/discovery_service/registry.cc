@@ -134,21 +134,26 @@ void Registry::add_entry(const Entry& entry, const Written& written, const Rejec
   // Cluster and member IDs depend on the protocol, so members that mix the two would reject each other.
   if (!token->protocol) {
     const std::string path = path_of(entry.token, kProtocolKey);
-    return write(creation(path, name_of(entry.protocol)), entry.token,
-                 [this, entry, written, rejected](const v2::Outcome& outcome) {
-                   if (outcome.error && outcome.error.code != v2::ErrorCode::kNodeExists)
-                     return rejected(not_available(outcome.error.cause));
-                   add_entry(entry, written, rejected);
-                 });
+    return write(
+        creation(path, name_of(entry.protocol)), entry.token,
+        [this, entry, written, rejected](const v2::Outcome& outcome) {
+          if (outcome.error && outcome.error.code != v2::ErrorCode::kNodeExists)
+            return rejected(not_available(outcome.error.cause));
+          add_entry(entry, written, rejected);
+        },
+        entry.active);
   }
   const std::string path = entry.path();
-  write(creation(path, entry.value), entry.token, [this, entry, written, rejected](const v2::Outcome& outcome) {
-    if (outcome.error.code == v2::ErrorCode::kNodeExists) return rejected(duplicate_id(entry));
-    if (outcome.error) return rejected(not_available(outcome.error.cause));
-    if (!has_token(tree(), entry.token)) return rejected(unknown_token());
-    ++stats_.registrations.at(static_cast<size_t>(entry.protocol));
-    written(outcome.changes.front().event());
-  });
+  write(
+      creation(path, entry.value), entry.token,
+      [this, entry, written, rejected](const v2::Outcome& outcome) {
+        if (outcome.error.code == v2::ErrorCode::kNodeExists) return rejected(duplicate_id(entry));
+        if (outcome.error) return rejected(not_available(outcome.error.cause));
+        if (!has_token(tree(), entry.token)) return rejected(unknown_token());
+        ++stats_.registrations.at(static_cast<size_t>(entry.protocol));
+        written(outcome.changes.front().event());
+      },
+      entry.active);
 }
 
 void Registry::remove_entry(const Entry& entry, const Written& written, const Rejected& rejected) {
@@ -169,10 +174,13 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
   v2::Command command;
   command.method = v2::Method::kDelete;
   command.path = path;
-  write(command, entry.token, [entry, written, rejected](const v2::Outcome& outcome) {
-    if (outcome.error.code == v2::ErrorCode::kKeyNotFound) return rejected(unknown_key(entry));
-    outcome.error ? rejected(not_available(outcome.error.cause)) : written(outcome.changes.front().event());
-  });
+  write(
+      command, entry.token,
+      [entry, written, rejected](const v2::Outcome& outcome) {
+        if (outcome.error.code == v2::ErrorCode::kKeyNotFound) return rejected(unknown_key(entry));
+        outcome.error ? rejected(not_available(outcome.error.cause)) : written(outcome.changes.front().event());
+      },
+      entry.active);
 }
 
 // ---- writes
@@ -195,7 +203,7 @@ std::optional<Rejection> Registry::check_writes_limit() const {
                    "too many pending writes (limit " + std::to_string(options_.writes_max) + "): try again"};
 }
 
-void Registry::write(const v2::Command& command, const std::string& token, Applied applied) {
+void Registry::write(const v2::Command& command, const std::string& token, Applied applied, node::CallActive active) {
   const auto at = writing_.insert(token);
   const bool creates = !token.empty() && command.method != v2::Method::kDelete;
   node_.v2().write(
@@ -203,7 +211,8 @@ void Registry::write(const v2::Command& command, const std::string& token, Appli
         writing_.erase(at);
         applied(outcome);
         if (creates && !outcome.error) tracker_.written(token);
-      }));
+      }),
+      std::move(active));
 }
 
 }  // namespace fairlead::discovery_service

@@ -34,6 +34,7 @@ struct Entry {  // one member's registration under a token
   std::string member_id;
   std::string value;  // "NAME=URL,NAME=URL"
   Protocol protocol = Protocol::kV2;
+  node::CallActive active = {};  // of the request that adds or removes it
 
   std::string path() const { return path_of(token, "/" + member_id); }
 };
@@ -75,7 +76,7 @@ class Registry {
   bool at_client_limit(const std::string& client, size_t free);  // `free` is the number of tokens still available.
   std::optional<Rejection> check_write(const Entry& entry, const std::optional<Token>& token) const;
   std::optional<Rejection> check_writes_limit() const;
-  void write(const v2::Command& command, const std::string& token, Applied applied);
+  void write(const v2::Command& command, const std::string& token, Applied applied, node::CallActive active = {});
 
   io::Random& random_;
   node::Node& node_;

@@ -124,7 +124,8 @@ void V2Protocol::write(const std::string& token, const KeyRequest& request, cons
   if (v2::parent_of(request.path) != directory || request.path.ends_with("/_config"))
     return reject({Reason::kForbidden, "only /TOKEN/MEMBERID can be written: for another size get a new token"},
                   *reply);
-  const Entry entry{token, request.path.substr(directory.size() + 1), request.value, Protocol::kV2};
+  const Entry entry{token, request.path.substr(directory.size() + 1), request.value, Protocol::kV2,
+                    call_active(reply, loop_)};
   auto rejected = [this, reply](const Rejection& rejection) { reject(rejection, *reply); };
   auto written = [this, reply, bare = request.no_value_on_success](const v2::Event& event) {
     if (v2::removes(event.action)) return reply->send(make_response(200, api_v2::event_json(event)));

@@ -105,7 +105,7 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
   const std::string key = request.key().substr(kV3Prefix.size() + kTokenDigits);
   if (!key.starts_with(kV3Members))
     return reject(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N creates a token"});
-  const Entry entry{token, key.substr(kV3Members.size()), request.value(), Protocol::kV3};
+  const Entry entry{token, key.substr(kV3Members.size()), request.value(), Protocol::kV3, call_active(call)};
   auto succeed = [this, call, request](bool existed) {
     etcdserverpb::PutResponse response;
     if (existed && request.prev_kv())

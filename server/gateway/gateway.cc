@@ -380,6 +380,7 @@ class GatewayCall final : public net::ServerCall {
     if (std::exchange(head_sent_, true)) return;
     net::HttpResponse response = net::HttpResponse::json(200, "");
     response.headers.emplace_back("Grpc-Metadata-Content-Type", "application/grpc");
+    response.is_endless = route_.is_endless;
     reply_->send_head(std::move(response));
   }
   void take(Bytes message) {

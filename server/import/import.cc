@@ -155,7 +155,6 @@ Result<Content> content_of(const Records& records) {
     if (is_v2_record(record.kind)) v2.add(record.kind, record.id, record.payload);
     if (record.kind == mvcc::SideKind::kHistoryLimit) out.limit_records.emplace(record.id, record.payload);
   }
-  for (bolt::EtcdLease& lease : out.state.leases) lease.remaining_ttl = 0;
   // This invalidates the JWTs that were issued after the restored point.
   if (out.state.auth_enabled) out.state.auth_revision += 1'000'000;
   out.state.compact_revision = records.compact_revision;

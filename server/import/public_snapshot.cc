@@ -78,13 +78,14 @@ Result<int64_t> complete_revision(const Loader& loader, int64_t revision, int64_
   return replication.standby.complete_revision;
 }
 
+// A checkpoint is left out, because the lease may be renewed after this copy was made. Without its feature gate, etcd
+// would even use the remaining TTL for every later renewal.
 void add_lease(const mvcc::SideRecord& record, bolt::EtcdState& out) {
   if (record.id.size() != sizeof(int64_t)) return;
   Reader in(record.payload);
   bolt::EtcdLease lease;
   lease.id = mvcc::lease_of_record(record.id);
   lease.ttl = unzigzag(in.varint());
-  lease.remaining_ttl = unzigzag(in.varint());
   if (in.ok()) out.leases.push_back(lease);
 }
 

@@ -16,6 +16,7 @@
 #include <functional>
 #include <initializer_list>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -115,6 +116,11 @@ class AlignedBuffer {
   size_t size_ = 0;
 };
 
+struct Permissions {
+  uint32_t mode = 0;
+  uint32_t group = 0;
+};
+
 class File {
  public:
   virtual ~File() = default;  // closes
@@ -128,6 +134,9 @@ class File {
   virtual void drop_cache() const {}  // the next reads come from the device, where there is a page cache
   // Returns true if `path` no longer names this file: it was deleted, moved or replaced. Needs no file descriptor.
   virtual bool is_detached_from(const std::string& /*path*/) const { return false; }
+  virtual bool is_same_file(const File& /*other*/) const { return false; }
+  virtual std::optional<Permissions> permissions() const { return std::nullopt; }
+  virtual Status set_permissions(const Permissions&) { return {}; }  // If the group cannot be set, the mode is not either.
   // Writes whole blocks and makes them durable, off the loop (io_uring, or a log thread); `done` runs on the loop.
   // Completions come in the order of submission. The file must stay open until then. Only for files opened with
   // OpenMode::kLog.
@@ -155,6 +164,12 @@ class Disk {
   virtual Result<uint64_t> free_bytes(const std::string& path) = 0;
   // Exclusive for the life of the returned object; a second process is refused with a clear error.
   virtual Result<std::unique_ptr<File>> lock(const std::string& path) = 0;
+  // From now on, paths that start with `path` refer to the directory that has this name now, even if it is moved or
+  // another one takes its place.
+  virtual Status pin_directory(const std::string& /*path*/) { return {}; }
+  virtual bool was_moved(const std::string& /*pinned_path*/) { return false; }
+  // Follows symbolic links at the end of the path, also to a file that does not exist.
+  virtual std::string follow_links(const std::string& path) { return path; }
   virtual std::string_view log_mode() const = 0;  // "uring", "pwrite", "pwrite-buffered", "sim"
 };
 

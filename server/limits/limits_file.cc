@@ -95,6 +95,13 @@ void LimitsFile::add_metrics(telemetry::Page& page) const {
              lacks_compaction_ ? 1 : 0);
   page.counter("fairlead_rate_limit_exceeded_total", "Requests above the rate limit of their user, in either mode.",
                static_cast<double>(rates_.exceeded()));
+  page.gauge("fairlead_limits_throttled_users",
+             "Users that have exceeded their rate limit in the last ten minutes, in either mode.",
+             static_cast<double>(rates_.throttled().size()));
+  page.gauge("fairlead_quota_total_limit_bytes",
+             "The sum of the quotas of all prefixes. A pattern counts once for each prefix that has data, and a quota "
+             "within another does not count.",
+             node_.quotas().total_bytes_limit());
   add_quota_metrics(page);
 }
 

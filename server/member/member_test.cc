@@ -99,6 +99,7 @@ class MemberTest : public testing::Test {
   std::unique_ptr<Member> member_;
   Watch watch_, put_;
   std::unique_ptr<net::Client> client_;
+  io::Stream* stream_ = nullptr;  // of client_
 };
 
 TEST_F(MemberTest, PeerPortInUseFailsTheStart) {
@@ -177,6 +178,30 @@ TEST_F(MemberTest, DrainEndsAWatchAtOnceAndOtherCallsAtItsLimit) {
   EXPECT_EQ(stopped_, 0);
   sim_.run_for(kDrainMax);
   EXPECT_TRUE(put_.end && put_.end->code() == Code::kUnavailable);
+  EXPECT_EQ(stopped_, 1);
+}
+
+TEST_F(MemberTest, DrainDoesNotWaitForAWatcherThatDoesNotRead) {
+  ASSERT_TRUE(start_serving());
+  on_loop([&] {
+    std::unique_ptr<io::Stream> connection = world_.net->connect(kClientAddress);
+    stream_ = connection.get();
+    client_ = std::make_unique<net::Client>(*world_.loop, std::move(connection), net::ClientOptions());
+    client_->open("/etcdserverpb.Watch/Watch", &watch_).send_message(Bytes::copy("\x0a\x03\x0a\x01k"));
+  });
+  ASSERT_TRUE(wait([&] { return watch_.created; }));
+  on_loop([&] { stream_->pause_reading(true); });
+  const std::string value(500'000, 'v');
+  for (int i = 0; i < 20; ++i) {
+    on_loop([&] {
+      member_->node().propose(mvcc::PutRequest{.key = "k", .value = value},
+                              [](const Status&, const mvcc::ApplyResult*) {});
+    });
+    sim_.run_for(100 * io::kMillisecond);
+  }
+  stop();
+  sim_.run_for(2 * io::kSecond);
+  EXPECT_FALSE(watch_.end.has_value());
   EXPECT_EQ(stopped_, 1);
 }
 

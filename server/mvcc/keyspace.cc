@@ -228,4 +228,8 @@ std::optional<Position> Keyspace::position_at(std::string_view key, int64_t revi
   return id == kNoSlot ? std::nullopt : impl_->position_at(impl_->slots_[id], revision);
 }
 
+int64_t Keyspace::lease_of(std::string_view key) const {
+  return position_at(key, revision()) ? impl_->slots_.lease(impl_->slots_[impl_->find(key)]) : 0;
+}
+
 }  // namespace fairlead::mvcc

@@ -209,6 +209,7 @@ class Keyspace {
   std::vector<Position> revisions_of(std::string_view key, Position from, size_t max) const;
   // The key's record that is current at a revision, which must be pinned or not compacted. Nothing if it is deleted.
   std::optional<Position> position_at(std::string_view key, int64_t revision) const;
+  int64_t lease_of(std::string_view key) const;  // Returns 0 if the key has no lease or does not exist.
   // What `key` was at the revision before that of `position`: nothing if it was deleted or not there, or if it may be
   // compacted away (a previous value is readable only for events after the compact revision and the key's floor).
   std::optional<Position> previous(std::string_view key, Position position) const;

@@ -17,8 +17,21 @@ void LeaseClock::schedule(int64_t id, Lease& lease, int64_t expiry_ms) {
 
 // As etcd: a lease that has no more than the interval left is not worth one.
 int64_t LeaseClock::checkpoint_after_ms(const Lease& lease) const {
-  bool worth = checkpoint_interval_ms_ != 0 && lease.full_ttl() * 1000 > checkpoint_interval_ms_;
-  return worth ? checkpoint_interval_ms_ : Deadlines::kNever;
+  if (checkpoint_mode_ == LeaseCheckpoints::kNever || PLANTED(kAbandonedLeaseRestarts)) return Deadlines::kNever;
+  int64_t interval_ms = checkpoint_interval_ms_;
+  if (checkpoint_mode_ == LeaseCheckpoints::kAfterHalfTtl) {
+    const bool is_late = lease.checkpointed_ttl > 0 || PLANTED(kRenewedLeaseCheckpointed);
+    interval_ms = is_late ? std::max<int64_t>(lease.ttl * 1000 / 8, 1000) : lease.ttl * 1000 / 2;
+  }
+  return interval_ms != 0 && lease.full_ttl() * 1000 > interval_ms ? interval_ms : Deadlines::kNever;
+}
+
+bool LeaseClock::count_checkpoint(Lease& lease) const {
+  if (checkpoint_mode_ != LeaseCheckpoints::kAfterHalfTtl || PLANTED(kLeaseCheckpointsUnbounded)) return true;
+  if (lease.last_checkpoint <= checkpoints_before_promotion_) lease.checkpoints = 0;
+  if (lease.checkpoints == kCheckpointsPerLeaseMax) return false;
+  ++lease.checkpoints;
+  return true;
 }
 
 void LeaseClock::plan_checkpoint(int64_t id, Lease& lease, int64_t now_ms) {
@@ -27,11 +40,9 @@ void LeaseClock::plan_checkpoint(int64_t id, Lease& lease, int64_t now_ms) {
   checkpoints_.set(lease.checkpoint, id, now_ms + after_ms, after_ms);
 }
 
-void LeaseClock::set_checkpoint_interval(int64_t interval_ms) {
+void LeaseClock::set_checkpoints(LeaseCheckpoints mode, int64_t interval_ms) {
+  checkpoint_mode_ = mode;
   checkpoint_interval_ms_ = interval_ms;
-  for (auto& [id, lease] : leases_) {
-    checkpoints_.set(lease.checkpoint, id, checkpoints_.deadline_ms(lease.checkpoint), checkpoint_after_ms(lease));
-  }
 }
 
 void LeaseClock::granted(int64_t id, int64_t ttl, int64_t now_ms) {
@@ -71,6 +82,7 @@ void LeaseClock::promote(int64_t now_ms, int64_t extend_ms) {
   is_primary_ = true;
   expiries_.restart(now_ms + extend_ms);
   checkpoints_.restart(now_ms);
+  checkpoints_before_promotion_ = checkpoints_total_;
 }
 
 void LeaseClock::demote() {
@@ -96,6 +108,7 @@ void LeaseClock::postpone(int64_t id, int64_t now_ms) {
   const auto it = leases_.find(id);
   if (!is_primary_ || it == leases_.end() || revoking(it->second)) return;
   schedule(id, it->second, std::max(expiries_.deadline_ms(it->second.expiry), now_ms + it->second.ttl * 1000));
+  plan_checkpoint(id, it->second, now_ms);
 }
 
 std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
@@ -117,7 +130,9 @@ void LeaseClock::revoke_failed(int64_t id, int64_t now_ms) {
   schedule(id, it->second, now_ms);
 }
 
-int64_t LeaseClock::next_due_ms() const { return is_primary_ && !leases_.empty() ? expiries_.first().ms : -1; }
+int64_t LeaseClock::next_due_ms() const {
+  return is_primary_ && !leases_.empty() ? std::min(expiries_.first().ms, checkpoints_.first().ms) : -1;
+}
 
 int64_t LeaseClock::remaining_ttl(int64_t id, int64_t now_ms) const {
   auto it = leases_.find(id);
@@ -152,7 +167,7 @@ std::vector<std::pair<int64_t, int64_t>> LeaseClock::to_checkpoint(int64_t now_m
     } else {
       plan_checkpoint(id, lease, now_ms);  // should this one fail
     }
-    if (expired || left >= lease.ttl) {
+    if (expired || left >= lease.full_ttl() || !count_checkpoint(lease)) {
       ++skipped;
       continue;
     }

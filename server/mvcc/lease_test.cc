@@ -119,7 +119,7 @@ using Rests = std::vector<std::pair<int64_t, int64_t>>;
 
 TEST(LeaseClock, WhatRunsLongerThanTheIntervalIsCheckpointedAgainAndAgain) {
   LeaseClock c;
-  c.set_checkpoint_interval(50'000);
+  c.set_checkpoints(LeaseCheckpoints::kPeriodic, 50'000);
   c.granted(1, 120, 0);  // not in force: nothing is planned
   EXPECT_TRUE(c.to_checkpoint(1'000'000, 10).empty());
   c.promote(0);
@@ -141,7 +141,7 @@ TEST(LeaseClock, WhatRunsLongerThanTheIntervalIsCheckpointedAgainAndAgain) {
 // A checkpoint that is on its way may be applied behind a renewal: then the next leader would end the lease too early.
 TEST(LeaseClock, ARenewalWaitsForACheckpointThatIsOnItsWay) {
   LeaseClock c;
-  c.set_checkpoint_interval(50'000);
+  c.set_checkpoints(LeaseCheckpoints::kPeriodic, 50'000);
   c.promote(0);
   c.granted(1, 120, 0);
   ASSERT_EQ(c.to_checkpoint(50'000, 10).size(), 1u);
@@ -157,7 +157,7 @@ TEST(LeaseClock, ARenewalWaitsForACheckpointThatIsOnItsWay) {
 
 TEST(LeaseClock, TakingOneCheckpointBackDoesNotCoverALaterOne) {
   LeaseClock c;
-  c.set_checkpoint_interval(1'000);
+  c.set_checkpoints(LeaseCheckpoints::kPeriodic, 1'000);
   c.promote(0);
   c.granted(1, 10, 0);
   ASSERT_EQ(c.to_checkpoint(1'000, 10), (Rests{{1, 9}}));
@@ -174,6 +174,57 @@ TEST(LeaseClock, TakingOneCheckpointBackDoesNotCoverALaterOne) {
   EXPECT_EQ(c.renew(1, 2'300).state, State::kRenewed);
 }
 
+// Applies the checkpoints that become due in a period, and returns their remaining TTLs.
+Ids apply_checkpoints(LeaseClock& c, int64_t from_ms, int64_t to_ms) {
+  Ids remaining;
+  for (int64_t now = from_ms; now < to_ms; now += 500) {
+    for (const auto& [id, left] : c.to_checkpoint(now, 10)) {
+      c.checkpointed(id, left, now);
+      remaining.push_back(left);
+    }
+    c.settle_checkpoints(c.checkpoints_total());
+  }
+  return remaining;
+}
+
+TEST(LeaseClock, AnAbandonedLeaseHasFourCheckpointsFromHalfOfItsTtl) {
+  LeaseClock c;
+  c.set_checkpoints(LeaseCheckpoints::kAfterHalfTtl);
+  c.promote(0);
+  c.granted(1, 80, 0);
+  EXPECT_EQ(c.next_due_ms(), 40'000);
+  EXPECT_EQ(apply_checkpoints(c, 0, 55'000), (Ids{40, 30}));
+  c.promote(55'000);
+  EXPECT_EQ(apply_checkpoints(c, 55'000, 85'000), (Ids{20, 10}));
+  EXPECT_EQ(c.due(85'000), Ids{1});
+}
+
+TEST(LeaseClock, ALeaseThatIsRenewedOrPostponedInTimeHasNoCheckpoint) {
+  LeaseClock c;
+  c.set_checkpoints(LeaseCheckpoints::kAfterHalfTtl);
+  c.promote(0);
+  c.granted(1, 80, 0);
+  EXPECT_EQ(c.renew(1, 39'500).state, State::kRenewed);
+  c.postpone(1, 79'000);
+  EXPECT_EQ(apply_checkpoints(c, 79'000, 119'000), Ids{});
+}
+
+TEST(LeaseClock, EachLeaderWritesALimitedNumberOfCheckpointsForALeaseThatIsRenewedLate) {
+  LeaseClock c;
+  c.set_checkpoints(LeaseCheckpoints::kAfterHalfTtl);
+  c.promote(0);
+  c.granted(1, 80, 0);
+  int64_t now = 0;
+  for (; now < 1'000'000; now += 45'000) {
+    apply_checkpoints(c, now, now + 45'000);
+    c.checkpointed(1, 0, now + 45'000);
+    ASSERT_EQ(c.renew(1, now + 45'000).state, State::kRenewed);
+  }
+  EXPECT_EQ(c.checkpoints_total(), kCheckpointsPerLeaseMax);
+  c.promote(now);
+  EXPECT_EQ(apply_checkpoints(c, now, now + 80'000), (Ids{40, 30, 20, 10}));
+}
+
 TEST(LeaseClock, ANewLeaderAddsTheTimeWithoutOne) {
   LeaseClock c;
   c.granted(1, 10, 0);
@@ -186,7 +237,7 @@ TEST(LeaseClock, AChangeOfLeaderVisitsNoLease) {
   constexpr int64_t kLeases = 30'000;
   constexpr uint64_t kDepth = 15;
   LeaseClock c;
-  c.set_checkpoint_interval(5'000);
+  c.set_checkpoints(LeaseCheckpoints::kPeriodic, 5'000);
   for (int64_t id = 1; id <= kLeases; ++id) c.granted(id, 10 + kLeases - id, 0);
   const uint64_t before = c.updates_total();
   c.promote(1'000);
@@ -201,7 +252,7 @@ TEST(LeaseClock, AChangeOfLeaderVisitsNoLease) {
 TEST(LeaseClock, LeasesThatNeedNoCheckpointAreSkippedInBoundedSteps) {
   constexpr int64_t kLast = kCheckpointsSkippedMax + 1;
   LeaseClock c;
-  c.set_checkpoint_interval(5'000);
+  c.set_checkpoints(LeaseCheckpoints::kPeriodic, 5'000);
   for (int64_t id = 1; id <= kLast; ++id) c.granted(id, id == kLast ? 60 : 6, 0);
   c.promote(0);
   EXPECT_TRUE(c.to_checkpoint(10'000, 10).empty());

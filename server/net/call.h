@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <span>
@@ -135,6 +136,12 @@ class ServerCall {
   uint32_t references_ = 0;
   CallNote note_;
 };
+
+// Returns a function that tells whether the call is still open. To need no allocation, it holds no reference: the
+// callback of the same request must hold one.
+inline std::function<bool()> call_active(const CallRef& call) {
+  return [open = call.get()] { return !open->done(); };
+}
 
 inline CallRef::CallRef(ServerCall* call) : call_(call) {
   if (call_) ++call_->references_;

@@ -262,7 +262,7 @@ void Connection::abort(const Status& reason) {
 
 void Connection::drain() {
   if (state_ == State::kSniffing) return abort(unavailable("server stopped"));
-  busy_at_drain_ = busy() || !out_.empty();
+  busy_at_drain_ = (busy() || !out_.empty()) && !(session_ && session_->is_only_endless());
   drain_session();
 }
 

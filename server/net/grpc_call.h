@@ -64,8 +64,9 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
   // The session bounds the queued responses of unary calls. Stream handlers do their own flow control.
   bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
-  // Returns whether the response may be large.
   bool is_duplex() const { return route_ && route_->kind == MethodKind::kBidi && !done(); }
+  bool is_endless() const { return route_ && route_->is_endless; }
+  // Returns whether the response may be large.
   bool may_be_long() const { return may_have_long_reply(*route_, request_, relayed.relay && reader_.compressed()); }
 
   // --- for the relay, on an I/O thread

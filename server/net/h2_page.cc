@@ -215,6 +215,7 @@ void H2HttpRequest::requeue(std::string body) {
 
 void H2HttpRequest::send_head(const HttpResponse& response, std::optional<size_t> size) {
   if (head_sent_ || done()) return;
+  is_endless_ = response.is_endless;
   h2::append_field(block_, ":status", std::to_string(response.status));
   bool bodyless = response.status == 204 || response.status == 304;
   if (!response.content_type.empty() && !bodyless) h2::append_field(block_, "content-type", response.content_type);

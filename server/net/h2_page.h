@@ -29,6 +29,7 @@ class H2HttpRequest final : public H2Stream {
   void requeue(std::string body);  // undoes dispatch(), because the connection's send queue was full
   bool done() const { return finished_ || !session_; }
   bool is_duplex() const;
+  bool is_endless() const { return is_endless_; }
   bool may_be_long() const { return true; }  // whether the response may be large
 
  private:
@@ -60,6 +61,7 @@ class H2HttpRequest final : public H2Stream {
   size_t discarded_bytes_ = 0;
   std::shared_ptr<BodySource> source_;  // produces the part of the response that is not queued yet
   bool head_only_ = false;              // a HEAD request
+  bool is_endless_ = false;
 };
 
 }  // namespace fairlead::net

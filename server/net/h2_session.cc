@@ -213,6 +213,22 @@ bool H2Session::stalled(io::Nanos now) const {
   return (queued_unary_ > 0 || !waiting_.empty()) && now - last_taken_ >= core_.options.write_stall_timeout;
 }
 
+bool H2Session::busy() const {
+  return !streams_.all_of([](H2Stream& stream) {
+    bool is_over = false;
+    visit(stream, [&](const auto& it) { is_over = it.is_endless() && it.done(); });
+    return is_over;
+  });
+}
+
+bool H2Session::is_only_endless() const {
+  return streams_.size() > 0 && streams_.all_of([](H2Stream& stream) {
+    bool is_endless = false;
+    visit(stream, [&](const auto& it) { is_endless = it.is_endless(); });
+    return is_endless;
+  });
+}
+
 bool H2Session::may_pause() const {
   return streams_.size() > 0 && waiting_.empty() && streams_.all_of([](H2Stream& stream) {
     bool is_duplex = false;

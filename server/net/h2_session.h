@@ -44,7 +44,8 @@ class H2Session final : public Session {
   bool may_pause() const override;
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
-  bool busy() const override { return streams_.size() > 0; }
+  bool busy() const override;
+  bool is_only_endless() const override;
   void drain() override;
   void lost(const Status& reason) override;
 

@@ -61,6 +61,7 @@ struct HttpResponse {
   HttpHeaders headers;
   Bytes body;
   std::shared_ptr<BodySource> source = nullptr;  // for send(), in place of `body`
+  bool is_endless = false;                       // for send_head(); see Router::Route::is_endless
 
   static HttpResponse text(int status, std::string_view body);
   static HttpResponse json(int status, std::string_view body);
@@ -108,11 +109,23 @@ class HttpReply {
   virtual size_t queued_bytes() const = 0;
   virtual bool alive() const = 0;                            // the client is still there and the answer is not complete
   virtual void on_gone(std::function<void()> callback) = 0;  // the client left before the answer was complete
+  // With HTTP/1.1, a client that has left cannot be told from one that has closed only its sending side.
+  virtual bool may_be_gone() const { return !alive(); }
   // Instead of an answer: the connection becomes a WebSocket (websocket.h), with `headers` in the answer that says so.
   // The reply is over with it. Null where that cannot be (HTTP/2, the client is gone): the reply is as it was.
   virtual std::unique_ptr<WebSocket> upgrade(const HttpRequest& request, const HttpHeaders& headers) = 0;
 };
 using HttpReplyPtr = std::unique_ptr<HttpReply>;
+
+// Returns whether a write that arrived at `since` may still be sent. A client that has closed only its sending side is
+// served unless its write has to wait, for example for a leader.
+inline bool client_waits(const HttpReply& reply, const io::Loop& loop, io::Nanos since) {
+  constexpr io::Nanos kHalfClosedPatience = 100 * io::kMillisecond;
+  return reply.alive() && (!reply.may_be_gone() || loop.now() - since < kHalfClosedPatience);
+}
+inline std::function<bool()> call_active(const std::shared_ptr<HttpReply>& reply, const io::Loop& loop) {
+  return [reply, &loop, since = loop.now()] { return client_waits(*reply, loop, since); };
+}
 
 using HttpHandler = std::function<void(HttpRequest request, HttpReplyPtr reply)>;
 

@@ -112,6 +112,7 @@ class Http1Reply final : public HttpReply {
   void end() override;
   size_t queued_bytes() const override;
   bool alive() const override { return session_ != nullptr; }
+  bool may_be_gone() const override;
   void on_gone(std::function<void()> callback) override { gone_ = std::move(callback); }
   std::unique_ptr<WebSocket> upgrade(const HttpRequest& request, const HttpHeaders& headers) override;
 
@@ -128,6 +129,7 @@ class Http1Session final : public Session {
 
   Status on_bytes(std::string_view bytes) override;
   bool on_eof() override;
+  bool input_ended() const { return eof_; }
   bool fill(OutQueue& out) override;
   void after_flush() override;
   size_t buffer_bytes() const override {
@@ -141,6 +143,7 @@ class Http1Session final : public Session {
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
   bool busy() const override { return reply_ != nullptr || request_since_ != 0; }
+  bool is_only_endless() const override { return is_endless_ && (reply_ ? head_written_ : request_since_ == 0); }
   void drain() override;
   void lost(const Status& reason) override;
 
@@ -190,6 +193,7 @@ class Http1Session final : public Session {
   bool keep_alive_ = true, head_only_ = false, http10_ = false;  // of the current request
   bool head_written_ = false, told_continue_ = false, eof_ = false, reading_paused_ = false;
   bool is_duplex_ = false;  // of the current request
+  bool is_endless_ = false;  // of the last response
 
   size_t header_line_start_ = 0;  // the offset in input_ of the first header line that is not complete
 };
@@ -226,6 +230,8 @@ void Http1Reply::end() {
 std::unique_ptr<WebSocket> Http1Reply::upgrade(const HttpRequest& request, const HttpHeaders& headers) {
   return session_ ? session_->upgrade(request, headers) : nullptr;
 }
+
+bool Http1Reply::may_be_gone() const { return session_ == nullptr || session_->input_ended(); }
 
 size_t Http1Reply::queued_bytes() const { return session_ ? session_->queued_bytes() : 0; }
 
@@ -440,6 +446,7 @@ void Http1Session::refuse(int status, std::string_view text) {
 
 void Http1Session::begin(const HttpResponse& response, bool chunked) {
   head_written_ = true;
+  is_endless_ = response.is_endless;
   if (core_.draining || (open_body_ && !chunked)) keep_alive_ = false;
   if (chunked && http10_) keep_alive_ = false;  // the end of the body is the end of the connection
   std::string head;

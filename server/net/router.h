@@ -64,6 +64,7 @@ class Router {
     MayBeLong may_be_long = nullptr;
     StreamMethod stream;
     MethodStats stats;
+    bool is_endless = false;  // The server ends such calls when it stops, and does not wait until the client has read that.
   };
 
   // Asked before every call: an error ends it. For what holds for all methods (no leader, a learner). Unary calls are

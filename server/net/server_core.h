@@ -92,7 +92,9 @@ class Session {
   virtual Status sweep(io::Nanos now) = 0;        // about once a second; an error closes
   // No sweep before that would do or find anything, as long as the connection is not flushed. 0: look each time.
   virtual io::Nanos quiet_until() const = 0;
-  virtual bool busy() const { return false; }  // A request is open.
+  virtual bool busy() const { return false; }  // A request is open, other than an endless one that has been ended.
+  // Returns whether there are endless responses and no other requests.
+  virtual bool is_only_endless() const { return false; }
   virtual void drain() = 0;
   virtual void lost(const Status& reason) = 0;  // the connection is gone: cancel everything
 };

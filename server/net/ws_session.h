@@ -28,6 +28,7 @@ class WsSession final : public Session {
   bool finished() const override { return closing_ && out_.empty(); }
   bool stalled(io::Nanos) const override { return false; }  // a full socket is the connection's to see
   bool may_pause() const override { return is_duplex_ && !closing_; }
+  bool is_only_endless() const override { return is_duplex_; }
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
   void drain() override;

@@ -5,7 +5,7 @@
 
 namespace fairlead::node {
 
-void AlarmChanges::change(state::AlarmAction action, state::Alarm alarm, AlarmDone done) {
+void AlarmChanges::change(state::AlarmAction action, state::Alarm alarm, AlarmDone done, CallActive active) {
   if (alarm.type == state::AlarmType::kNone) {  // a no-op, as in etcd
     replica_.post([done = std::move(done)] { done(Status(), {}); });
     return;
@@ -18,7 +18,8 @@ void AlarmChanges::change(state::AlarmAction action, state::Alarm alarm, AlarmDo
         if (status.is_ok() && (action == state::AlarmAction::kActivate || last_change_ == replica_.state().applied()))
           out.push_back(alarm);
         done(status, out);
-      });
+      },
+      std::move(active));
 }
 
 void AlarmChanges::list(state::AlarmType type, AlarmDone done) {

@@ -17,8 +17,9 @@ class AlarmChanges {
   AlarmChanges(Replica& replica, Proposals& proposals, ReadBarrier& barrier)
       : replica_(replica), proposals_(proposals), barrier_(barrier) {}
 
-  void change(state::AlarmAction action, state::Alarm alarm, AlarmDone done);  // reports the changed alarms
-  void list(state::AlarmType type, AlarmDone done);                            // linearizable
+  // Reports the changed alarms.
+  void change(state::AlarmAction action, state::Alarm alarm, AlarmDone done, CallActive active = {});
+  void list(state::AlarmType type, AlarmDone done);  // linearizable
   void on_applied(const state::AlarmCommand& command);
 
  private:

@@ -48,14 +48,16 @@ class Alone : public ::testing::Test {
   io::sim::SimWorld world{1};
   std::unique_ptr<Replica> replica = open();
   Proposals proposals{*replica};
-  ReadBarrier barrier{*replica};
+  ServingGate gate{*replica};
+  EtcdImport etcd_import{*replica};
+  ReadBarrier barrier{*replica, gate};
   PeerCalls peer_calls{*replica};
   Roster roster{*replica};
   Applier applier{*replica, {}};
   Checkpointer checkpointer{*replica, applier, {}};
   AlarmChanges alarms{*replica, proposals, barrier};
   MemoryMonitor memory{*replica, proposals};
-  SpaceMonitor space{*replica, proposals, alarms, checkpointer, memory};
+  SpaceMonitor space{*replica, gate, proposals, alarms, checkpointer, memory};
   std::vector<Status> answers;
 };
 
@@ -119,7 +121,7 @@ TEST_F(Alone, PeerCallsGoToTheirHandlerAndNoneToNoLeader) {
 }
 
 TEST_F(Alone, AKeepAliveWaitsForALeaderUntilItsDeadline) {
-  Lessor lessor(*replica, proposals, barrier, peer_calls, space);
+  Lessor lessor(*replica, gate, etcd_import, proposals, barrier, peer_calls, space);
   lessor.keep_alive(1, record());
   after(replica->config.request_timeout() - io::kSecond);
   EXPECT_TRUE(answers.empty());
@@ -129,7 +131,7 @@ TEST_F(Alone, AKeepAliveWaitsForALeaderUntilItsDeadline) {
 
 TEST_F(Alone, WritesOverTheQuotaShareOneAlarm) {
   const std::string value(10'000, 'x');
-  for (int i = 0; i < 3; ++i) space.admit(state::Caller(), mvcc::PutRequest{"k", value}, record());
+  for (int i = 0; i < 3; ++i) space.admit(state::Caller(), mvcc::PutRequest{"k", value}, record(), {});
   after(0);
   EXPECT_EQ(proposals.pending(), 1u);
   EXPECT_TRUE(answers.empty()) << "not before the alarm is on";
@@ -155,7 +157,7 @@ TEST_F(Alone, AnAppendedFeatureLevelIsRequiredBeforeItIsApplied) {
 }
 
 TEST_F(Alone, AnInstallPausesApplyingAndBoundsTheWaitsForPins) {
-  SnapshotInstall install(*replica, applier, {});
+  SnapshotInstall install(*replica, etcd_import, applier, {});
   commit(entry_of(1, state::kEntryProbe, {}));
   install.set_paused(true);
   EXPECT_FALSE(applier.has_work());

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/io/io.h"
+#include "server/mvcc/lease.h"
 #include "server/mvcc/watch.h"
 #include "server/state/feature_level.h"
 #include "server/state/membership.h"
@@ -97,7 +98,7 @@ struct Config {
   bool compact_hash_check = false;       // gate CompactHashCheck
   io::Nanos compact_hash_check_interval = 60 * io::kSecond;
   bool initial_corrupt_check = false;  // gate InitialCorruptCheck
-  bool lease_checkpoint = false;       // gate LeaseCheckpoint: rests of leases go through the log
+  mvcc::LeaseCheckpoints lease_checkpoints = mvcc::LeaseCheckpoints::kAfterHalfTtl;  // unless the gate is set
   io::Nanos lease_checkpoint_interval = 300 * io::kSecond;
   io::Nanos auto_disarm_delay = 60 * io::kSecond;  // NOSPACE ends after so long below 90 %; 0: by hand only
   size_t log_first_segment_bytes = 1 << 20;

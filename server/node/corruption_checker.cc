@@ -48,7 +48,7 @@ void CorruptionChecker::start() {
 // Runs one check of each kind at a time. The pause grows with the data size, to bound CPU use.
 void CorruptionChecker::schedule(io::Nanos interval, Check check) {
   if (interval <= 0 || replica_.stopping) return;
-  const bool import_checked = replica_.config.import.ends_hash_check && !replica_.recently_imported;
+  const bool import_checked = replica_.config.import.ends_hash_check && !import_.is_recent();
   if (import_checked && check == &CorruptionChecker::periodic_check) return;
   const io::Nanos took = std::exchange(replica_.stats.hash_check_time, 0);
   replica_.after(std::max(interval, kPausePerHash * took), [this, interval, check] {
@@ -81,7 +81,7 @@ void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
   if (!replica_.raft->is_leader()) return on_finished();
   if (!hasher_.comparable()) return on_finished();
   // Entries of etcd's time may still be unapplied until this leader has applied one of its own.
-  if (replica_.recently_imported && replica_.state().applied_term() != replica_.raft->term()) return on_finished();
+  if (import_.is_recent() && replica_.state().applied_term() != replica_.raft->term()) return on_finished();
   hasher_.hash_kv(0, [this, on_finished](const Status& status, const HashReply& local) {
     if (!status.is_ok()) return on_finished();
     request_hashes(local.kv.hash_revision, [this, on_finished, local](const std::vector<PeerHash>& peers) {
@@ -90,7 +90,7 @@ void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
       compare_hashes(local.kv, peers);
       const bool all_compared = were_all_compared(local.kv, peers);
       auto finish = [this, on_finished, mismatches, all_compared] {
-        if (all_compared && replica_.stats.hash_mismatches == mismatches) end_import_check();
+        if (all_compared && replica_.stats.hash_mismatches == mismatches) import_.on_hashes_equal();
         on_finished();
       };
       compare_compactions(peers, [this, finish] { v2_check(finish); });
@@ -104,12 +104,6 @@ bool CorruptionChecker::were_all_compared(const storage::HashKv& local, const st
     return p.status.is_ok() && p.reply.kv.compact_revision == local.compact_revision;
   };
   return peers.size() + 1 == replica_.state().members().size() && std::ranges::all_of(peers, compared);
-}
-
-void CorruptionChecker::end_import_check() {
-  if (!std::exchange(replica_.recently_imported, false)) return;
-  replica_.logger().info("all members run Fairlead and have equal hashes; the migration from etcd is complete");
-  replica_.config.import.on_hashes_equal();
 }
 
 // Compares at the compact revision, which every member has regardless of replication lag.

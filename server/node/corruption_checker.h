@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/node/alarm_changes.h"
+#include "server/node/etcd_import.h"
 #include "server/node/hasher.h"
 #include "server/node/peer_calls.h"
 #include "server/node/read_barrier.h"
@@ -21,9 +22,15 @@ namespace fairlead::node {
 
 class CorruptionChecker {
  public:
-  CorruptionChecker(Replica& replica, ReadBarrier& barrier, PeerCalls& peer_calls, Hasher& hasher, V2Store& v2,
-                    AlarmChanges& alarms)
-      : replica_(replica), barrier_(barrier), peer_calls_(peer_calls), hasher_(hasher), v2_(v2), alarms_(alarms) {}
+  CorruptionChecker(Replica& replica, EtcdImport& import, ReadBarrier& barrier, PeerCalls& peer_calls, Hasher& hasher,
+                    V2Store& v2, AlarmChanges& alarms)
+      : replica_(replica),
+        import_(import),
+        barrier_(barrier),
+        peer_calls_(peer_calls),
+        hasher_(hasher),
+        v2_(v2),
+        alarms_(alarms) {}
 
   void start();
   // Implements the InitialCorruptCheck feature gate. Waits for peers until `deadline`. A mismatch is a fatal error.
@@ -42,7 +49,6 @@ class CorruptionChecker {
   void schedule(io::Nanos interval, Check check);
   void periodic_check(std::function<void()> on_finished);
   bool were_all_compared(const storage::HashKv& local, const std::vector<PeerHash>& peers) const;
-  void end_import_check();
   void compact_check(std::function<void()> on_finished);
   void request_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
   void compare_hashes(const storage::HashKv& local, const std::vector<PeerHash>& peers);
@@ -55,6 +61,7 @@ class CorruptionChecker {
   void raise_corrupt(MemberId member);
 
   Replica& replica_;
+  EtcdImport& import_;
   ReadBarrier& barrier_;
   PeerCalls& peer_calls_;
   Hasher& hasher_;

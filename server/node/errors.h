@@ -7,6 +7,7 @@ namespace fairlead::node {
 
 inline Status err_not_for_learner() { return {Code::kFailedPrecondition, "etcdserver: rpc not supported for learner"}; }
 inline Status err_timeout() { return {Code::kUnavailable, "etcdserver: request timed out"}; }
+inline Status err_canceled() { return {Code::kCancelled, "etcdserver: request canceled"}; }
 inline Status err_too_many_requests() { return {Code::kResourceExhausted, "etcdserver: too many requests"}; }
 inline Status err_stopped() { return {Code::kUnavailable, "etcdserver: server stopped"}; }
 inline Status err_no_leader() { return {Code::kUnavailable, "etcdserver: no leader"}; }

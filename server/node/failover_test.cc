@@ -34,7 +34,7 @@ class FailoverTest : public testing::TestWithParam<size_t> {
     cluster.world().heal_all_links();
     for (size_t m = 0; m < cluster.size(); ++m)
       if (!cluster.world().running(cluster.host(m))) cluster.start(m);
-    cluster.run_for(4 * io::kSecond);  // the rate limit allows two more elections
+    cluster.run_for(rest);
     leader = cluster.wait_for_leader();
     followers.clear();
     for (size_t m = 0; m < cluster.size(); ++m)
@@ -44,9 +44,10 @@ class FailoverTest : public testing::TestWithParam<size_t> {
   }
 
   // Injects the fault repeatedly, each time at a later stage of the requests in flight.
-  void expect_fast_failovers(const std::function<void()>& fault, io::Nanos median_max = 50 * io::kMillisecond) {
+  void expect_fast_failovers(const std::function<void()>& fault, io::Nanos median_max = 50 * io::kMillisecond,
+                             int rounds = 15) {
     std::vector<io::Nanos> gaps;
-    for (int round = 0; round < 15; ++round) {
+    for (int round = 0; round < rounds; ++round) {
       Node& node = cluster.node(followers.back());
       const int64_t revision = node.keyspace().revision();
       const Term term = node.raft().term();
@@ -77,6 +78,7 @@ class FailoverTest : public testing::TestWithParam<size_t> {
     EXPECT_LT(gaps[gaps.size() / 2], median_max);
   }
 
+  io::Nanos rest = 4 * io::kSecond;  // After it, the rate limit allows two more elections.
   size_t pending = 0;
   size_t leader = 0;
   std::vector<size_t> followers;  // in the order in which they campaign
@@ -93,7 +95,20 @@ TEST_P(FailoverTest, TheLeadersMachineIsLost) {
 }
 
 TEST_P(FailoverTest, TheLeaderIsCutOff) {
-  expect_fast_failovers([this] { cluster.isolate(leader, true); }, 250 * io::kMillisecond);
+  rest = peer::kOutageMemory + 4 * io::kSecond;
+  expect_fast_failovers([this] { cluster.isolate(leader, true); }, 250 * io::kMillisecond, 3);
+}
+
+TEST_P(FailoverTest, OnlyTheFirstOfManyShortOutagesCausesAnElection) {
+  const Term term = cluster.node(leader).raft().term();
+  for (int round = 0; round < 10; ++round) {
+    cluster.isolate(leader, true);
+    cluster.run_for(400 * io::kMillisecond);
+    recover();
+  }
+  EXPECT_EQ(cluster.node(leader).raft().term(), term + 1);
+  EXPECT_GE(cluster.node(followers[0]).transport().suspicion_threshold(), 800 * io::kMillisecond);
+  expect_fast_failovers([this] { cluster.kill(leader); });
 }
 
 TEST_P(FailoverTest, AHeartbeatWithdrawsTheSuspicionOfAMinority) {

@@ -33,7 +33,7 @@ void Leadership::on_soft_state(const raft::SoftState& state) {
                                                {"term", state.term.value}});
   }
   if (state.leader && replica_.config.detect_lost_leader)
-    replica_.transport->monitor(state.leader, replica_.config.heartbeat_interval);
+    replica_.transport->monitor(state.leader, replica_.config.heartbeat_interval, replica_.config.election_timeout);
   soft_ = state;
   schedule_failover_step();
 }
@@ -176,7 +176,7 @@ void Leadership::log_no_leader(io::Nanos now) {
       replica_.start_guard->stale() ? replica_.name_of(replica_.id()) + " (" + hex(replica_.id().value) + ")" : "";
   for (MemberId id : replica_.start_guard->stale_peers())
     stale += (stale.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
-  if (replica_.etcd_hard_state && connected < needed)
+  if (import_.etcd_can_start() && connected < needed)
     replica_.logger().warn(
         "waiting until a majority of the members runs Fairlead, which cannot talk to etcd: replace etcd on the other "
         "members too, or put etcd back on this member, which is still possible without any loss. If they already run "

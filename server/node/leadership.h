@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/node/etcd_import.h"
 #include "server/node/peer_calls.h"
 #include "server/node/replica.h"
 #include "server/node/roster.h"
@@ -15,8 +16,8 @@ namespace fairlead::node {
 
 class Leadership {
  public:
-  Leadership(Replica& replica, const Roster& roster, PeerCalls& peer_calls)
-      : replica_(replica), roster_(roster), peer_calls_(peer_calls) {}
+  Leadership(Replica& replica, const EtcdImport& import, const Roster& roster, PeerCalls& peer_calls)
+      : replica_(replica), import_(import), roster_(roster), peer_calls_(peer_calls) {}
 
   void start();
   void tick(io::Nanos apply_delay);
@@ -42,6 +43,7 @@ class Leadership {
   std::string unreachable_voters(const state::MemberMap& members, size_t& connected) const;
 
   Replica& replica_;
+  const EtcdImport& import_;
   const Roster& roster_;  // the member list
   PeerCalls& peer_calls_;
   std::map<MemberId, io::Nanos> unfit_until_;

@@ -38,7 +38,7 @@ void Lessor::start() {
   tick();
 }
 
-void Lessor::grant(int64_t id, int64_t ttl, ApplyDone done) {
+void Lessor::grant(int64_t id, int64_t ttl, ApplyDone done, CallActive active) {
   mvcc::LeaseGrantRequest request{id, ttl};
   if (Status s = mvcc::check(request); !s.is_ok()) {
     replica_.post([done = std::move(done), s] { done(s, nullptr); });
@@ -46,7 +46,7 @@ void Lessor::grant(int64_t id, int64_t ttl, ApplyDone done) {
   }
   while (request.id == 0) request.id = static_cast<int64_t>(replica_.world.random->next() & INT64_MAX);
   request.ttl = mvcc::granted_ttl(ttl, mvcc::min_ttl(replica_.config.election_timeout / io::kMillisecond));
-  space_.admit(state::Caller(), request, std::move(done));
+  space_.admit(state::Caller(), request, std::move(done), std::move(active));
 }
 
 // Keeps the leader's lease timers in sync with the replicated leases.
@@ -71,8 +71,8 @@ void Lessor::on_applied(const mvcc::Command& command, const mvcc::ApplyResult& r
 void Lessor::on_state_loaded() {
   clock_.clear();
   if (!replica_.state().replication().primary()) return;
-  clock_.set_checkpoint_interval(
-      replica_.config.lease_checkpoint ? replica_.config.lease_checkpoint_interval / io::kMillisecond : 0);
+  clock_.set_checkpoints(replica_.config.lease_checkpoints,
+                         replica_.config.lease_checkpoint_interval / io::kMillisecond);
   for (const mvcc::Keyspace::LeaseInfo& lease : replica_.keyspace().leases()) {
     clock_.granted(lease.id, lease.ttl, now_ms());
     clock_.checkpointed(lease.id, lease.remaining_ttl, now_ms());
@@ -99,7 +99,7 @@ void Lessor::maybe_promote(const raft::SoftState& soft) {
   // The extension covers renewals that the previous leader may still answer: see keep_alive_on_leader().
   // After a switchover, that leader may belong to the other cluster.
   // After an import it may be an etcd leader, which renews leases for up to two election timeouts without a quorum.
-  const int64_t timeouts = replica_.recently_imported ? 2 : 1;
+  const int64_t timeouts = import_.is_recent() ? 2 : 1;
   const int64_t extension = std::max(timeouts * replica_.config.election_timeout / io::kMillisecond,
                                      replica_.state().replication().source_election_timeout_ms);
   clock_.promote(now_ms(), PLANTED(kLeaseNotExtended) ? 0 : extension);
@@ -108,32 +108,41 @@ void Lessor::maybe_promote(const raft::SoftState& soft) {
 void Lessor::tick() {
   if (replica_.stopped) return;
   replica_.after_about(kLeaseTick, [this] { tick(); });
-  if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping || replica_.gated) return;
-  if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
-    // The leases may have expired only because this process was paused. Renewals that queued up meanwhile arrive before
-    // the leader is confirmed, and a deposed leader revokes nothing. The timers keep running during a pause,
-    // because otherwise dead clients would hold their locks for longer.
-    auto end_leases = [this] {
+  if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping || gate_.is_closed()) return;
+  if (const int64_t next = clock_.next_due_ms(); next < 0 || next > now_ms()) return;
+  if (PLANTED(kCheckpointWithoutQuorum)) checkpoint_due();
+  // The renewals may be missing only because this process was paused or cut off. Those that queued up meanwhile arrive
+  // before the leader is confirmed, and a deposed leader neither revokes nor shortens a lease. The timers keep running
+  // during a pause, because otherwise dead clients would hold their locks for longer.
+  barrier_.confirm_leader([this](const Status& status) {
+    if (!status.is_ok()) return;
+    replica_.post([this] {
       if (!replica_.raft->is_leader() || replica_.stopping) return;
       if (!PLANTED(kRenewalNotAwaited))
         for (const auto& [id, waiting] : renewing_) clock_.postpone(id, now_ms());
-      for (int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
-        ++replica_.stats.leases_expired;
-        proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
-                                   [this, id](const Status& status, const mvcc::ApplyResult*) {
-                                     // After a timeout the revocation may still commit. The lease stays in the revoking
-                                     // state and is retried later.
-                                     if (!status.is_ok() && status != err_timeout()) clock_.revoke_failed(id, now_ms());
-                                   });
-      }
-    };
-    barrier_.confirm_leader([this, end_leases](const Status& status) {
-      if (status.is_ok()) replica_.post(end_leases);
+      revoke_due();
+      checkpoint_due();
     });
+  });
+}
+
+void Lessor::revoke_due() {
+  for (const int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
+    ++replica_.stats.leases_expired;
+    proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
+                               [this, id](const Status& status, const mvcc::ApplyResult*) {
+                                 // After a timeout the revocation may still commit. The lease stays in the revoking
+                                 // state and is retried later.
+                                 if (!status.is_ok() && status != err_timeout()) clock_.revoke_failed(id, now_ms());
+                               });
   }
-  checkpoint(clock_.to_checkpoint(now_ms(), std::clamp(replica_.config.request_bytes_max / kCheckpointBytesMax,
-                                                       size_t{1}, kCheckpointsPerEntryMax)),
-             {});
+}
+
+void Lessor::checkpoint_due() {
+  const auto due = clock_.to_checkpoint(now_ms(), std::clamp(replica_.config.request_bytes_max / kCheckpointBytesMax,
+                                                             size_t{1}, kCheckpointsPerEntryMax));
+  replica_.stats.lease_checkpoints += due.size();
+  checkpoint(due, {});
 }
 
 // Replicates the remaining TTLs of leases. A value of 0 clears a lease's checkpoint.

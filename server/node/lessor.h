@@ -10,10 +10,12 @@
 #include <vector>
 
 #include "server/mvcc/lease.h"
+#include "server/node/etcd_import.h"
 #include "server/node/peer_calls.h"
 #include "server/node/proposals.h"
 #include "server/node/read_barrier.h"
 #include "server/node/replica.h"
+#include "server/node/serving_gate.h"
 #include "server/node/space_monitor.h"
 
 namespace fairlead::node {
@@ -31,10 +33,17 @@ class Lessor {
   using TimeToLiveDone = std::function<void(const Status&, const LeaseTimeToLive*)>;
   using ListDone = std::function<void(const Status&, const std::vector<int64_t>*)>;
 
-  Lessor(Replica& replica, Proposals& proposals, ReadBarrier& barrier, PeerCalls& peer_calls, SpaceMonitor& space)
-      : replica_(replica), proposals_(proposals), barrier_(barrier), peer_calls_(peer_calls), space_(space) {}
+  Lessor(Replica& replica, const ServingGate& gate, const EtcdImport& import, Proposals& proposals,
+         ReadBarrier& barrier, PeerCalls& peer_calls, SpaceMonitor& space)
+      : replica_(replica),
+        gate_(gate),
+        import_(import),
+        proposals_(proposals),
+        barrier_(barrier),
+        peer_calls_(peer_calls),
+        space_(space) {}
 
-  void grant(int64_t id, int64_t ttl, ApplyDone done);
+  void grant(int64_t id, int64_t ttl, ApplyDone done, CallActive active = {});
   void keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone done);
   void time_to_live(const state::Caller& caller, int64_t id, bool keys, TimeToLiveDone done);
   void list(const state::Caller& caller, ListDone done);
@@ -51,6 +60,8 @@ class Lessor {
 
  private:
   void tick();
+  void revoke_due();
+  void checkpoint_due();
   void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);  // replicates (ID, TTL) pairs
   void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
   void keep_alive_on_leader(int64_t id, KeepAliveDone respond);
@@ -64,6 +75,8 @@ class Lessor {
   int64_t now_ms() const { return replica_.now() / io::kMillisecond; }
 
   Replica& replica_;
+  const ServingGate& gate_;
+  const EtcdImport& import_;
   Proposals& proposals_;
   ReadBarrier& barrier_;
   PeerCalls& peer_calls_;

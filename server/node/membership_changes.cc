@@ -72,7 +72,7 @@ void MembershipChanges::start() {
 
 // ---- the member that received the request
 
-void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, ChangeDone done) {
+void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, ChangeDone done, CallActive active) {
   Status refused;
   bool has_urls = change.kind == state::MemberChange::Kind::kAdd || change.kind == state::MemberChange::Kind::kUpdate;
   // The URLs of an update keep their order, as in etcd.
@@ -95,7 +95,7 @@ void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, C
   io::Nanos latest = replica_.now() + replica_.config.request_timeout();
   if (deadline > 0) latest = std::min(latest, deadline);
   uint64_t id = proposals_.next_request_id();
-  calls_.emplace(id, Call{std::move(change), latest, std::move(done)});
+  calls_.emplace(id, Call{std::move(change), latest, std::move(done), std::move(active)});
   forward_to_leader(id);
 }
 
@@ -103,6 +103,7 @@ void MembershipChanges::forward_to_leader(uint64_t id) {
   auto it = calls_.find(id);
   if (it == calls_.end() || replica_.stopping) return;
   const Call& call = it->second;
+  if (has_ended(call.active)) return replica_.post([this, id] { finish(id, err_canceled(), nullptr); });
   if (replica_.raft->is_leader())
     return add_task({replica_.id(), kCallMemberChange, 0}, id, call.change, call.deadline);
   if (!replica_.transport->connected(replica_.raft->leader())) return retry_later(id);
@@ -217,6 +218,8 @@ void MembershipChanges::run_tasks() {
     std::string reply;
     if (replica_.now() >= task->deadline) {
       reply = refusal(err_timeout());
+    } else if (is_canceled(*task)) {
+      reply = refusal(err_canceled());
     } else if (!replica_.raft->is_leader()) {
       reply = outcome(kAgain);
     } else if (!task->confirmed) {
@@ -230,6 +233,11 @@ void MembershipChanges::run_tasks() {
     tasks_.pop_front();
     reply_to_task(*task, std::move(reply));
   }
+}
+
+bool MembershipChanges::is_canceled(const Task& task) const {
+  const auto call = calls_.find(task.request);
+  return task.requester.from == replica_.id() && call != calls_.end() && has_ended(call->second.active);
 }
 
 // Returns the reply, or "" if the task has to wait.

@@ -41,7 +41,7 @@ class MembershipChanges {
 
   // Completes when the change is applied locally or was definitely not appended. After a timeout the outcome is
   // unknown. Nothing is appended after `deadline`, which is on the event loop's clock; 0 means no deadline.
-  void change(state::MemberChange change, io::Nanos deadline, ChangeDone done);
+  void change(state::MemberChange change, io::Nanos deadline, ChangeDone done, CallActive active = {});
 
   void start();
   void run_tasks();  // called once per loop iteration
@@ -54,6 +54,7 @@ class MembershipChanges {
     state::MemberChange change;
     io::Nanos deadline = 0;
     ChangeDone done;
+    CallActive active;
   };
   struct Task {
     PeerCall requester;  // may be from this member
@@ -72,6 +73,7 @@ class MembershipChanges {
   void on_peer_call(const PeerCall& call, std::string_view payload);
   void add_task(const PeerCall& requester, uint64_t request, state::MemberChange change, io::Nanos deadline);
   void reply_to_task(const Task& task, std::string reply);
+  bool is_canceled(const Task& task) const;
   std::string try_task(Task& task);  // returns the encoded reply, or "" if the task must wait
   Status validate(const state::MemberChange& change);
   Status check_learner_ready(MemberId id);

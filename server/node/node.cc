@@ -21,20 +21,13 @@ bool checkpoint_blocked(Replica& replica, const Checkpointer& checkpointer) {
          replica.keyspace().checkpoint_memory() >= checkpointer.memory_max() && !replica.keyspace().applying();
 }
 
-// Returns whether etcd would break a promise if it started on its own files after this write. A higher term without a
-// vote promises nothing.
-bool outdates_etcd(const raft::Ready& ready, const raft::HardState& imported) {
-  const bool votes = ready.hard_state && ready.hard_state->vote.value != 0 && *ready.hard_state != imported;
-  return votes || !ready.to_append.empty() || ready.truncate_from || ready.log_reset;
-}
-
 }  // namespace
 
 // ---- an iteration
 
 // Runs after all callbacks of an iteration. See ARCHITECTURE.md, "Life of a Put".
 void Node::iterate() {
-  last_iteration_ = replica_->now();
+  iteration_.began = replica_->now();
   if (replica_->stopped) return;
   const io::Nanos began = replica_->now_precise();
   replica_->begin_iteration();
@@ -63,8 +56,7 @@ void Node::iterate() {
 void Node::drain_ready() {
   while (!replica_->failed() && replica_->raft->has_ready()) {
     raft::Ready ready = replica_->raft->ready();
-    if (replica_->etcd_hard_state && outdates_etcd(ready, *replica_->etcd_hard_state) && !replica_->move_etcd_files())
-      return;
+    if (!import_.before_write(ready)) return;
     if (ready.soft_state) on_soft_state(*ready.soft_state);
     if (ready.write_seq) write(ready);
     if (!ready.messages.empty() && is_leader()) FAILPOINT(raftBeforeLeaderSend);
@@ -213,7 +205,7 @@ void Node::tick() {
   if (late > replica_->config.election_timeout) {
     ++replica_->stats.stalls;
     replica_->logger().warn("the process was paused for longer than an election timeout",
-                            {{"took-ms", (now - last_iteration_) / io::kMillisecond}});
+                            {{"took-ms", (now - iteration_.began) / io::kMillisecond}});
   }
   log_writer_.tick();
   // A leader that cannot apply because its log is stalled would let its requests time out.
@@ -294,12 +286,14 @@ Result<std::unique_ptr<Node>> Node::open(const io::World& world, Config config) 
 
 Node::Node(std::unique_ptr<Replica> replica)
     : replica_(std::move(replica)),
+      serving_gate_(*replica_),
+      import_(*replica_),
       log_writer_(*replica_),
       progress_(*replica_, log_writer_),
       peer_calls_(*replica_),
       proposals_(*replica_),
       memory_(*replica_, proposals_),
-      barrier_(*replica_),
+      barrier_(*replica_, serving_gate_),
       applier_(*replica_,
                {.on_applied = [this](const state::Effects& effects, io::Nanos began) { on_applied(effects, began); },
                 .awaits_repair = [this](const Status& why) { return repair_.apply_waits(why); },
@@ -314,23 +308,23 @@ Node::Node(std::unique_ptr<Replica> replica)
       roster_(*replica_),
       watches_(*replica_, barrier_),
       reads_(*replica_, barrier_),
-      v2_(*replica_, proposals_),
+      v2_(*replica_, serving_gate_, proposals_),
       alarms_(*replica_, proposals_, barrier_),
       checkpointer_(*replica_, applier_,
                     {.log_bytes_max = [this] { return space_.log_bytes_max(); },
                      .oldest_snapshot = [this] { return senders_.oldest_needed(space_.catch_up_log_bytes_max()); },
                      .on_written = [this] { finish_stop(); }}),
-      space_(*replica_, proposals_, alarms_, checkpointer_, memory_),
-      quotas_(*replica_),
+      space_(*replica_, serving_gate_, proposals_, alarms_, checkpointer_, memory_),
+      quotas_(*replica_, serving_gate_),
       roles_(*replica_, proposals_, space_),
       changes_(*replica_, space_),
       users_(*replica_, proposals_, space_),
-      lessor_(*replica_, proposals_, barrier_, peer_calls_, space_),
+      lessor_(*replica_, serving_gate_, import_, proposals_, barrier_, peer_calls_, space_),
       hasher_(*replica_, checkpointer_),
-      corruption_(*replica_, barrier_, peer_calls_, hasher_, v2_, alarms_),
+      corruption_(*replica_, import_, barrier_, peer_calls_, hasher_, v2_, alarms_),
       membership_(*replica_, proposals_, barrier_, peer_calls_, roster_, checkpointer_),
       replacer_(*replica_, membership_),
-      leadership_(*replica_, roster_, peer_calls_),
+      leadership_(*replica_, import_, roster_, peer_calls_),
       versions_(*replica_, proposals_, roster_, checkpointer_),
       timelines_(*replica_, proposals_, versions_),
       publisher_(*replica_, proposals_),
@@ -338,7 +332,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       histories_(*replica_, proposals_, peer_calls_),
       gate_(*replica_, peer_calls_, roster_, versions_, publisher_, removal_, histories_),
       senders_(*replica_, checkpointer_),
-      install_(*replica_, applier_,
+      install_(*replica_, import_, applier_,
                {.end_reads = [this] { end_reads(); },
                 .replace_state = [this](state::State next) { replace_state(std::move(next)); },
                 .on_durable = [this] { receiver_.installed(); }}),
@@ -350,6 +344,7 @@ Node::Node(std::unique_ptr<Replica> replica)
 
 Status Node::restore(storage::RecoveredLog recovered) {
   on_state_loaded();
+  import_.on_log_recovered(recovered.hard_state);
   checkpointer_.on_log_recovered(recovered.start);
   for (const raft::Entry& entry : recovered.entries) on_appended(entry);
   Bytes forced_change;
@@ -367,15 +362,15 @@ Status Node::restore(storage::RecoveredLog recovered) {
 
 // Clients cannot renew their leases while the gate is closed, so every lease starts again when it opens.
 void Node::set_gated(bool gated) {
-  replica_->gated = gated;
-  if (iteration_hook_ == 0) return;
+  serving_gate_.set_closed(gated);
+  if (iteration_.hook == 0) return;
   lessor_.on_role_changed();
   lessor_.maybe_promote(leadership_.soft_state());
 }
 
 void Node::start() {
-  CHECK(iteration_hook_ == 0, "node started twice");
-  replica_->last_tick = last_iteration_ = replica_->now_precise();  // recovery may have taken long
+  CHECK(iteration_.hook == 0, "node started twice");
+  replica_->last_tick = iteration_.began = replica_->now_precise();  // recovery may have taken long
   peer_calls_.set_handler(kCallHashKv, [this](const PeerCall& call, std::string_view payload) {
     Repair::is_repair_request(payload) ? repair_.on_repair_request(call) : corruption_.on_peer_call(call, payload);
   });
@@ -386,7 +381,7 @@ void Node::start() {
   gate_.start([this](std::unique_ptr<peer::Channel> channel) { receiver_.take(std::move(channel)); },
               on_new_incarnation);
   roster_.connect();
-  iteration_hook_ = replica_->world.loop->add_turn_hook([this] { iterate(); });
+  iteration_.hook = replica_->world.loop->add_turn_hook([this] { iterate(); });
   schedule_tick();
   leadership_.start();
   histories_.start();
@@ -408,13 +403,13 @@ void Node::start() {
 // ---- stop
 
 Node::~Node() {
-  if (iteration_hook_ != 0) replica_->world.loop->remove_turn_hook(iteration_hook_);
+  if (iteration_.hook != 0) replica_->world.loop->remove_turn_hook(iteration_.hook);
 }
 
 void Node::stop(std::function<void()> done) {
   if (std::exchange(replica_->stopping, true)) return replica_->world.loop->post(std::move(done));
   stop_.done = std::move(done);
-  if (iteration_hook_ == 0) return finish_stop();
+  if (iteration_.hook == 0) return finish_stop();
   if (!leadership_.hand_over()) return finish_stop_soon();
   stop_.timer = replica_->after(config().election_timeout, [this] { finish_stop(); });
   replica_->schedule_iteration();

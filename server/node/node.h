@@ -94,10 +94,12 @@ class Node {
 
   // A write, checked by the caller (mvcc::check). Its views need to live only during the call. Without a caller it is
   // anonymous. It goes to the proposals if there is space for it.
-  void propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
-    if (quotas_.admit(caller, command, done)) space_.admit(caller, command, std::move(done));
+  void propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done, CallActive active = {}) {
+    if (quotas_.admit(caller, command, done)) space_.admit(caller, command, std::move(done), std::move(active));
   }
-  void propose(const mvcc::Command& command, ApplyDone done) { propose(state::Caller(), command, std::move(done)); }
+  void propose(const mvcc::Command& command, ApplyDone done, CallActive active = {}) {
+    propose(state::Caller(), command, std::move(done), std::move(active));
+  }
   Status transfer_leader(MemberId to) { return replica_->raft->transfer_leader(to); }
 
   // Other requests go to their collaborator.
@@ -135,8 +137,8 @@ class Node {
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const storage::Scrubber& scrubber() const { return scrubber_; }
   const RoleChanges& roles() const { return roles_; }
-  bool gated() const { return replica_->gated; }  // See Replica::gated.
-  Status check_gate() const { return replica_->check_gate(); }
+  bool gated() const { return serving_gate_.is_closed(); }
+  Status check_gate() const { return serving_gate_.check(); }
   const ChangeFeed& changes() const { return changes_; }
   const Roster& roster() const { return roster_; }
   const state::State& state() const { return replica_->state(); }
@@ -188,6 +190,8 @@ class Node {
 
   // Each knows only those above it. The few calls upwards go through hooks, which the constructor sets.
   const std::unique_ptr<Replica> replica_;
+  ServingGate serving_gate_;
+  EtcdImport import_;
   LogWriter log_writer_;
   ProgressMonitor progress_;
   PeerCalls peer_calls_;
@@ -224,8 +228,10 @@ class Node {
   SnapshotReceiver receiver_;
   storage::Scrubber scrubber_;
 
-  uint64_t iteration_hook_ = 0;  // 0: not started
-  io::Nanos last_iteration_ = 0;
+  struct Iteration {
+    uint64_t hook = 0;    // 0: not started
+    io::Nanos began = 0;  // the last one
+  } iteration_;
   struct Stop {
     std::function<void()> done;
     io::TimerId timer = 0;

@@ -468,7 +468,7 @@ TEST(NodeLease, TimeToLiveWaitsForAnElection) {
 // The leader at 0 has had the lease for `seconds` when 1 takes over: what is left there.
 int64_t left_after_a_change(bool checkpoints, int seconds, bool restart) {
   TestCluster cluster(3, [checkpoints](size_t, Config& c) {
-    c.lease_checkpoint = checkpoints;
+    c.lease_checkpoints = checkpoints ? mvcc::LeaseCheckpoints::kPeriodic : mvcc::LeaseCheckpoints::kNever;
     c.lease_checkpoint_interval = 5 * kSecond;
   });
   cluster.form();
@@ -506,7 +506,7 @@ TEST(NodeLease, WithCheckpointsItStartsFromTheLastOne) {
 
 TEST(NodeLease, ARenewalTakesACheckpointBackForAllLeadersToCome) {
   TestCluster cluster(3, [](size_t, Config& c) {
-    c.lease_checkpoint = true;
+    c.lease_checkpoints = mvcc::LeaseCheckpoints::kPeriodic;
     c.lease_checkpoint_interval = 5 * kSecond;
   });
   cluster.form();
@@ -527,7 +527,7 @@ TEST(NodeLease, ARenewalTakesACheckpointBackForAllLeadersToCome) {
 // its clock begins.
 TEST(NodeLease, ARenewalCountsForASuccessorThatHasNotAppliedItYet) {
   TestCluster cluster(3, [](size_t, Config& c) {
-    c.lease_checkpoint = true;
+    c.lease_checkpoints = mvcc::LeaseCheckpoints::kPeriodic;
     c.lease_checkpoint_interval = 5 * kSecond;
   });
   cluster.form();
@@ -555,7 +555,7 @@ TEST(NodeLease, ARenewalCountsForASuccessorThatHasNotAppliedItYet) {
 // A program without the gate takes over what one with it has left behind.
 TEST(NodeLease, ACheckpointIsTakenBackWithoutTheGateToo) {
   TestCluster cluster(3, [](size_t member, Config& c) {
-    c.lease_checkpoint = member == 0;
+    c.lease_checkpoints = member == 0 ? mvcc::LeaseCheckpoints::kPeriodic : mvcc::LeaseCheckpoints::kNever;
     c.lease_checkpoint_interval = 5 * kSecond;
   });
   cluster.form();

@@ -23,6 +23,7 @@ enum CallKind : uint8_t {
   kCallV2Hash = 9,    // payload: u64 Raft index; reply: u64 hash of the v2 store at that index; needs v2 enabled
   kCallReport = 11,   // reply: a fairleadpb.MemberReport
   kCallAuthors = 13,  // payload: a fairleadpb.AuthorsRequest; reply: a fairleadpb.AuthorsResponse
+  kCallAudit = 15,    // payload: a fairleadpb.AuditRequest; reply: a fairleadpb.AuditResponse
   // Notifications have no reply. Their values are even, so older releases ignore them as replies to unknown calls.
   kCallStarts = 32,        // payload: the sender's record of process startups, to detect stale data directories
   kCallOtherHistory = 34,  // the leader tells a member to exit; the payload describes how their Raft logs diverge

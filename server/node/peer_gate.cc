@@ -47,6 +47,9 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
   callbacks.judge = [this](const peer::Hello& remote) { return validate(remote); };
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
+  callbacks.on_partial_message = [this](MemberId from) {
+    if (!histories_.contradicts(from) && !replica_.start_guard->stale(from)) replica_.raft->receiving(from);
+  };
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
   callbacks.on_failed = [this](MemberId id) {
@@ -171,25 +174,11 @@ peer::Verdict PeerGate::validate(const peer::Hello& remote) {
     versions_.on_hello(remote.from, feature_level_of(remote));
     return {};
   }
-  if (it != all.end()) return validate_incarnation(remote, it->second);
+  if (it != all.end()) return admit_process(remote, it->second);
   // The peer may be left over from a former cluster with the same IDs, so it must not mark any member as stale.
   peer::Hello unknown = remote;
   unknown.starts.known.clear();
-  return validate_incarnation(unknown, state::Member());
-}
-
-// Restored members start with equal Raft logs, so Raft itself cannot notice that their data differs.
-peer::Verdict PeerGate::validate_restore(const peer::Hello& remote) const {
-  const state::Provenance& own = replica_.state().provenance();
-  if (own.restored_hash == 0 || remote.restored_hash == 0 || own.restored_hash == remote.restored_hash) return {};
-  // A peer whose cluster has run rejects this member itself, and can tell whether it has lost its data.
-  if (!remote.history.terms.empty() && histories_.history().terms.empty()) return {};
-  return {peer::Refusal::kRestore,
-          "members " + hex(replica_.id().value) + " and " + hex(remote.from.value) +
-              " were restored from different data, at revisions " + std::to_string(own.restored_revision) + " and " +
-              std::to_string(remote.restored_revision) +
-              ": restore every member from the same snapshot, or from the same --to-rev or --to-time of the archive, "
-              "with the same --bump-revision"};
+  return admit_process(unknown, state::Member());
 }
 
 // Returns whether this member was restored, and has been part of a quorum since then.
@@ -208,55 +197,38 @@ bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::Member
          !replica_.start_guard->lacks_local_start(remote.starts);
 }
 
-peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
-  using peer::Refusal;
+PeerRecord PeerGate::record_of(const peer::Hello& remote, const state::Member& known) const {
+  PeerRecord record;
   const auto logged = logged_stores_.find(remote.from);
-  const bool has_logged_store = logged != logged_stores_.end() && logged->second.value != 0;
-  // A member that has run as etcd has no store ID yet. It has lost its data if it starts empty instead of importing.
-  const bool ran_as_etcd = !known.client_urls.empty() || (logged != logged_stores_.end() && !has_logged_store);
-  const bool skipped_import = replica_.state().provenance().imported && !known.started() && ran_as_etcd &&
-                              remote.restored_hash == 0 && remote.restored_revision == 1;
-  if (skipped_import)
-    return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
-                                   " has already been bootstrapped by etcd, but has started empty: set --data-dir to "
-                                   "etcd's data directory, or remove the member and add it again"};
-  if ((known.started() && known.store != remote.store) || (has_logged_store && logged->second != remote.store))
-    return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
-                                   " has already been bootstrapped: it previously used another data directory, so it "
-                                   "cannot rejoin without its Raft log; remove it and add it again as a new member"};
-  if (peer::Verdict restore = validate_restore(remote); restore.refusal != Refusal::kNone) return restore;
-  // The connected process keeps its place for as long as it responds.
-  if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun)) {
-    const std::string other = "another process of member " + hex(remote.from.value);
-    // kOldStart eventually stops the new process, so it needs evidence that the connected one is alive.
-    if (replica_.transport->responsive(remote.from)) return {Refusal::kOldStart, other + " is running and connected"};
-    return {Refusal::kUnknown, "the connection to " + other + " has not timed out yet"};
-  }
-  // Release 0aa57c2 sends only a counter. A delayed handshake of a process that has exited must be refused here, or its
-  // successor would be taken for a stale copy.
-  uint64_t& newest = incarnations_[remote.from];
-  newest = std::max(newest, known.store == remote.store ? known.incarnation : 0);
-  if (remote.starts.own.empty() && remote.start_counter < newest)
-    return {Refusal::kOldStart,
-            "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
-            "it run alongside the original"};
-  newest = std::max(newest, remote.start_counter);
-  // The handshake is accepted. A rejected process may differ from the connected one in its release and its data.
+  record.applied_store = known.store;
+  if (logged != logged_stores_.end()) record.logged_store = logged->second;
+  const bool has_run = !known.client_urls.empty() || (logged != logged_stores_.end() && logged->second.value == 0);
+  record.ran_only_as_etcd = replica_.state().provenance().imported && !known.started() && has_run;
+  record.newest_start = known.store == remote.store ? known.incarnation : 0;
+  if (const auto seen = incarnations_.find(remote.from); seen != incarnations_.end())
+    record.newest_start = std::max(record.newest_start, seen->second);
+  if (replica_.start_guard->is_duplicate(remote.from, remote.starts))
+    record.connected = replica_.transport->responsive(remote.from) ? PeerRecord::OtherProcess::kResponsive
+                                                                   : PeerRecord::OtherProcess::kSilent;
+  record.knows_missing_start = replica_.start_guard->lacks_local_start(remote.starts);
+  record.overruled_term = histories_.overruled(remote.history, publisher_.published());
+  return record;
+}
+
+// A rejected process changes nothing, because it may differ from the connected one in its release and its data.
+peer::Verdict PeerGate::admit_process(const peer::Hello& remote, const state::Member& known) {
+  peer::Hello own = own_hello(remote.from, remote.kind);
+  own.history = histories_.history();  // also below the feature level at which it is sent
+  const PeerRecord record = record_of(remote, known);
+  const HandshakeResult result = check_handshake(own, remote, record);
+  if (result.reply.refusal != peer::Refusal::kNone) return result.reply;
+  incarnations_[remote.from] = std::max(record.newest_start, remote.start_counter);
   versions_.on_hello(remote.from, feature_level_of(remote));
   unrestored_peers_.erase(remote.from);
-  if (const state::Provenance& own = replica_.state().provenance();
-      own.restored_hash != 0 && remote.restored_hash == 0 && remote.restored_revision != 0 &&
-      remote.restored_revision < own.restored_revision)
-    unrestored_peers_.insert(remote.from);
-  const state::History local = histories_.history();
-  std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
-  // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
-  // have been acknowledged. The missing start is not adopted, so that both sides detect the divergence.
-  const bool forgotten = !difference && replica_.start_guard->lacks_local_start(remote.starts);
-  if (forgotten) difference = histories_.overruled(remote.history, publisher_.published());
-  if (!forgotten || !difference)
+  if (result.lacks_restored_data) unrestored_peers_.insert(remote.from);
+  if (result.adopts_starts)
     replica_.start_guard->on_peer_starts(remote.from, remote.start_counter, remote.starts, publisher_.published());
-  histories_.set_difference(remote.from, difference);
+  histories_.set_difference(remote.from, result.divergence);
   return {};
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "server/node/handshake_check.h"
 #include "server/node/history_guard.h"
 #include "server/node/peer_calls.h"
 #include "server/node/publisher.h"
@@ -44,9 +45,9 @@ class PeerGate {
   peer::Verdict validate(const peer::Hello& remote);
   // Returns whether to accept a peer that is not in `known`, because it may have been added while this member was down.
   bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
-  peer::Verdict validate_restore(const peer::Hello& remote) const;
   bool is_in_restored_cluster() const;
-  peer::Verdict validate_incarnation(const peer::Hello& remote, const state::Member& known);
+  PeerRecord record_of(const peer::Hello& remote, const state::Member& known) const;
+  peer::Verdict admit_process(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
   void step(raft::Message&& message);  // passes the message to Raft

@@ -18,7 +18,7 @@ uint64_t Proposals::next_request_id() {
 }
 
 void Proposals::propose_command(const state::Caller& caller, const mvcc::Command& command, OnFollower on_follower,
-                                ApplyDone done) {
+                                ApplyDone done, CallActive active) {
   constexpr size_t kLargeBytes = 16 << 10, kSlackBytes = 512;
   const bool grant = std::holds_alternative<mvcc::LeaseGrantRequest>(command);
   const size_t growth = grant ? state::kLeaseMemoryBytes : state::quota_cost(command);
@@ -33,16 +33,17 @@ void Proposals::propose_command(const state::Caller& caller, const mvcc::Command
     return replica_.post([done = std::move(done)] { done(err_request_too_large(), nullptr); });
   store_envelope(buffer.data(), kind);
   const bool fits = large && own.capacity() - own.size() <= own.size() / 8;
-  enqueue(fits ? Bytes::take(std::move(own)) : Bytes::copy(buffer), on_follower, std::move(done), growth);
+  enqueue(fits ? Bytes::take(std::move(own)) : Bytes::copy(buffer), on_follower, std::move(done), std::move(active),
+          growth);
 }
 
 void Proposals::propose_entry(state::EntryKind kind, std::string_view payload, OnFollower on_follower, ApplyDone done,
-                              size_t growth) {
+                              CallActive active, size_t growth) {
   const size_t size = state::kEnvelopeBytes + payload.size();
   BytesBuilder builder(size);
   store_envelope(builder.data(), kind);
   if (!payload.empty()) std::memcpy(builder.data() + state::kEnvelopeBytes, payload.data(), payload.size());
-  enqueue(std::move(builder).finish(size), on_follower, std::move(done), growth);
+  enqueue(std::move(builder).finish(size), on_follower, std::move(done), std::move(active), growth);
 }
 
 // The ID is used up only if enqueue() accepts the entry, because the replicated state records every gap.
@@ -52,7 +53,7 @@ void Proposals::store_envelope(char* to, state::EntryKind kind) const {
   store_fixed(to + 9, peek_request_id());
 }
 
-void Proposals::enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, size_t growth) {
+void Proposals::enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, CallActive active, size_t growth) {
   const auto kind = static_cast<state::EntryKind>(entry.view().front());
   const std::string_view payload = entry.view().substr(state::kEnvelopeBytes);
   constexpr size_t kSmallEntryBytes = 256;
@@ -71,7 +72,7 @@ void Proposals::enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, siz
   group_commit_.add(bytes, !pending_.empty(), on_follower == OnFollower::kFail);
   uint64_t id = next_request_id();
   pending_bytes_ += bytes;
-  pending_.emplace(id, Pending{std::move(done), bytes, on_follower == OnFollower::kFail,
+  pending_.emplace(id, Pending{std::move(done), std::move(active), bytes, on_follower == OnFollower::kFail,
                                state::operation_of(kind, payload), replica_.now(), std::move(entry)});
   deadlines_.emplace_back(replica_.now() + replica_.config.request_timeout(), id);
   queue_.push_back(id);
@@ -87,6 +88,18 @@ void Proposals::propose_first(state::EntryKind kind, std::string_view payload) {
 void Proposals::probe_write(Done done) {
   propose_entry(state::kEntryProbe, {}, OnFollower::kForward,
                 [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
+}
+
+// A proposal that was submitted before may still be applied, and its callback may have to undo that, as for a lock.
+Proposals::Pending* Proposals::find_active(uint64_t id) {
+  const auto it = pending_.find(id);
+  if (it == pending_.end() || it->second.entry.empty()) return nullptr;
+  Pending& pending = it->second;
+  if (!has_ended(pending.active) || PLANTED(kCanceledWriteSent)) return &pending;
+  ++canceled_;
+  pending.entry = {};
+  if (!pending.submitted) replica_.post([this, id] { fail(id, err_canceled()); });
+  return nullptr;
 }
 
 // Without a leader, or if the leader is at its limit, proposals wait for a later iteration or their deadline.
@@ -110,16 +123,18 @@ void Proposals::submit() {
   std::vector<Bytes> data;
   data.reserve(queue_.size());
   size_t bytes = 0;
+  uint64_t last = 0;
   auto end = queue_.begin();
   for (; end != queue_.end(); ++end) {
-    const auto it = pending_.find(*end);
-    if (it == pending_.end()) continue;
-    bytes += it->second.entry.size();
+    Pending* pending = find_active(*end);
+    if (pending == nullptr) continue;
+    bytes += pending->entry.size();
     if (!data.empty() && bytes > batch_bytes_max) break;
-    data.push_back(it->second.entry);
+    data.push_back(pending->entry);
+    pending->submitted = true;
+    last = *end;
   }
   if (data.empty()) return queue_.clear();
-  const uint64_t last = *std::prev(end);
   if (replica_.raft->is_leader()) {
     if (!replica_.raft->propose(std::move(data)).ok()) return;
   } else {
@@ -142,10 +157,10 @@ void Proposals::retry_submitted() {
   std::sort(queued.begin(), queued.end());
   queue_.clear();
   for (const auto& [deadline, id] : deadlines_) {
-    const auto it = pending_.find(id);
-    if (it == pending_.end()) continue;
+    const Pending* pending = find_active(id);
+    if (pending == nullptr) continue;
     const bool submitted = !std::binary_search(queued.begin(), queued.end(), id);
-    if (submitted && it->second.leader_only) continue;
+    if (submitted && pending->leader_only) continue;
     retried_ += submitted;
     queue_.push_back(id);
   }
@@ -222,7 +237,7 @@ void Proposals::tick() {
   }
   // Drop the deadlines of completed proposals from the front.
   while (!deadlines_.empty() && !pending_.contains(deadlines_.front().second)) deadlines_.pop_front();
-  std::erase_if(queue_, [this](uint64_t id) { return !pending_.contains(id); });
+  std::erase_if(queue_, [this](uint64_t id) { return find_active(id) == nullptr; });
   std::erase_if(forwarded_, [this](const auto& f) {
     return std::none_of(f.second.begin(), f.second.end(), [this](uint64_t id) { return pending_.contains(id); });
   });

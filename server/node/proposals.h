@@ -1,5 +1,7 @@
 // Tracks proposals until they are applied locally or time out. The proposals of one event loop iteration are submitted
 // to Raft as one batch, which a follower forwards to the leader.
+//
+// A proposal is never submitted after its call has ended, because the client may have written a newer value elsewhere.
 #pragma once
 
 #include <algorithm>
@@ -25,6 +27,11 @@ constexpr size_t kProposeBatchBytesMax = 8 << 20;  // per iteration; the rest wa
 // The result lives until the callback returns. It is null unless a command was applied.
 using ApplyDone = std::function<void(const Status& status, const mvcc::ApplyResult* result)>;
 
+// Returns false once the client's call has ended. It is empty for the member's own proposals, and is not called after
+// the request's callback.
+using CallActive = std::function<bool()>;
+inline bool has_ended(const CallActive& active) { return active && !active(); }
+
 // Selects how a proposal is handled if this member is not the leader.
 enum class OnFollower : uint8_t { kForward, kFail };
 
@@ -33,10 +40,10 @@ class Proposals {
   explicit Proposals(Replica& replica) : replica_(replica) {}
 
   void propose_command(const state::Caller& caller, const mvcc::Command& command, OnFollower on_follower,
-                       ApplyDone done);
+                       ApplyDone done, CallActive active = {});
   // `growth` is the memory that applying the entry may add.
   void propose_entry(state::EntryKind kind, std::string_view payload, OnFollower on_follower, ApplyDone done,
-                     size_t growth = 0);
+                     CallActive active = {}, size_t growth = 0);
   // Proposes an entry ahead of all queued proposals. Only the leader uses this.
   void propose_first(state::EntryKind kind, std::string_view payload);
   // Proposes a no-op entry to check that the cluster accepts writes.
@@ -49,6 +56,7 @@ class Proposals {
   // applied at most once (state/requests.h).
   void retry_submitted();
   uint64_t retried() const { return retried_; }
+  uint64_t canceled() const { return canceled_; }
   void on_forwarded(const raft::ProposeReply& reply);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
   void on_new_incarnation();  // Called when this member's count of process starts increases. Request IDs contain it.
@@ -74,13 +82,16 @@ class Proposals {
  private:
   struct Pending {
     ApplyDone done;
+    CallActive active;
     size_t bytes = 0;
     bool leader_only = false;
     state::Operation operation = state::kOpUnknown;
     io::Nanos since = 0;
-    Bytes entry;
+    Bytes entry;             // empty once it is canceled
+    bool submitted = false;  // A copy may be in a log.
   };
-  void enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, size_t growth);
+  void enqueue(Bytes entry, OnFollower on_follower, ApplyDone done, CallActive active, size_t growth);
+  Pending* find_active(uint64_t id);  // returns null if the proposal has completed or its call has ended
   void store_envelope(char* to, state::EntryKind kind) const;
   uint64_t peek_request_id() const;
   void fail(uint64_t id, const Status& reason);
@@ -98,6 +109,7 @@ class Proposals {
   bool has_new_ = false;
   std::map<raft::ForwardId, std::vector<uint64_t>> forwarded_;  // not yet accepted or rejected by the leader
   uint64_t retried_ = 0;
+  uint64_t canceled_ = 0;
   io::Nanos retried_at_ = 0;
   int refusals_ = 0;          // consecutive batches for which the leader had no room
   io::Nanos forward_at_ = 0;  // No batch is forwarded earlier.

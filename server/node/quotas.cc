@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/quota.h"
 
 namespace fairlead::node {
 namespace {
 
-constexpr int64_t kRevisionBytes = 32;  // what the keyspace counts for a revision, besides its key and value
 constexpr io::Nanos kLogInterval = 10 * io::kSecond;
 constexpr size_t kSpareWritesMax = 1024;
 constexpr size_t kLoggedPrefixBytes = 512;
@@ -96,9 +96,30 @@ void Quotas::for_each_prefix(const Visitor& visit) const {
       visit(pattern, {.pattern = i});
 }
 
+void Quotas::for_each_prefix_of(std::string_view key, const Visitor& visit) const {
+  if (!usage_) return;
+  for (const mvcc::PrefixUsage::Match match : std::vector(usage_->matches(key))) {
+    const std::string prefix(key.substr(0, match.prefix_size));
+    const auto used = usage_->prefixes().find(prefix);
+    visit(prefix, used != usage_->prefixes().end() ? used->second : mvcc::PrefixUsage::Usage{.pattern = match.pattern});
+  }
+}
+
+double Quotas::total_bytes_limit() const {
+  double total = 0;
+  for_each_prefix([&](const std::string& prefix, const mvcc::PrefixUsage::Usage& usage) {
+    const auto is_outer_limit = [&](const mvcc::PrefixUsage::Match& match) {
+      return match.prefix_size < prefix.size() && rules_[match.pattern].bytes != INT64_MAX;
+    };
+    if (rules_[usage.pattern].bytes != INT64_MAX && std::ranges::none_of(usage_->matches(prefix), is_outer_limit))
+      total += static_cast<double>(rules_[usage.pattern].bytes);
+  });
+  return total;
+}
+
 bool Quotas::check(const state::Caller& caller, const mvcc::Command& command, ApplyDone& done) {
   const state::State& state = replica_.state();
-  if (!state.replication().primary() || replica_.gated) return true;
+  if (!state.replication().primary() || gate_.is_closed()) return true;
   if (spare_.empty()) spare_.emplace_back();
   const auto write = spare_.begin();
   Demands& demands = write->demands;
@@ -218,15 +239,14 @@ void Quotas::add_demands(const mvcc::TxnRequest& txn, Lookup lookup, Demands& de
   for (const Demand& one : larger) demand_for(demands, one.prefix).add(one);
 }
 
-// The demand must be reserved already. Updates may exceed the quota by a quarter, because Kubernetes must update an
-// object with finalizers to delete it.
+// The demand must be reserved already.
 bool Quotas::exceeds_quota(const Demand& demand) {
   const auto& [prefix, usage] = *demand.prefix;
   const int64_t bytes = usage.bytes + usage.reserved.bytes,
                 keys = usage.keys + usage.reserved.new_keys + usage.recreations;
   Rule& rule = rules_[usage.pattern];
   const bool too_many_keys = demand.new_keys > 0 && keys > rule.keys;
-  if (!too_many_keys && bytes - (demand.new_keys > 0 ? 0 : rule.bytes / 4) <= rule.bytes) return false;
+  if (!too_many_keys && least_quota_for(bytes, demand.new_keys > 0) <= rule.bytes) return false;
 
   ++rule.exceeded;
   if (replica_.now() < rule.next_log) return true;

@@ -12,6 +12,7 @@
 #include "server/mvcc/prefix_usage.h"
 #include "server/node/proposals.h"
 #include "server/node/replica.h"
+#include "server/node/serving_gate.h"
 
 namespace fairlead::node {
 
@@ -32,7 +33,7 @@ class Quotas {
   };
   using Visitor = std::function<void(const std::string& prefix, const mvcc::PrefixUsage::Usage& usage)>;
 
-  explicit Quotas(Replica& replica) : replica_(replica) {}
+  Quotas(Replica& replica, const ServingGate& gate) : replica_(replica), gate_(gate) {}
 
   // The previous rules stay in force until the keys have been counted for the new ones.
   void set_rules(std::vector<QuotaRule> rules);
@@ -51,6 +52,9 @@ class Quotas {
   const std::vector<Rule>& rules() const { return rules_; }
   // Visits each prefix that has data or a rule of its own, in any order. Usage::pattern is an index into rules().
   void for_each_prefix(const Visitor& visit) const;
+  void for_each_prefix_of(std::string_view key, const Visitor& visit) const;  // also those without data
+  // Returns the sum of the quotas of those prefixes. One that lies within another does not count.
+  double total_bytes_limit() const;
 
  private:
   struct Demand : mvcc::PrefixUsage::Reservation {
@@ -81,6 +85,7 @@ class Quotas {
   bool exceeds_quota(const Demand& demand);
 
   Replica& replica_;
+  const ServingGate& gate_;
   std::vector<Rule> rules_;
   std::unique_ptr<mvcc::PrefixUsage> usage_;  // null without rules
   bool usage_is_outdated_ = false;            // It was counted before a snapshot replaced the state.

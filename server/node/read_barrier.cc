@@ -48,7 +48,7 @@ void ReadBarrier::confirm_leader(Done done) {
 
 Status ReadBarrier::check_role(const Status& waited, bool serializable) const {
   if (!waited.is_ok() || PLANTED(kStandbyServesLinearizable)) return waited;
-  RETURN_IF_ERROR(replica_.check_gate());
+  RETURN_IF_ERROR(gate_.check());
   const state::Replication& replication = replica_.state().replication();
   return serializable ? replication.check_readable() : replication.check_primary();
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/node/replica.h"
+#include "server/node/serving_gate.h"
 
 namespace fairlead::node {
 
@@ -14,7 +15,7 @@ constexpr size_t kReadsMax = 200'000;  // limits waiting reads
 
 class ReadBarrier {
  public:
-  explicit ReadBarrier(Replica& replica) : replica_(replica) {}
+  ReadBarrier(Replica& replica, const ServingGate& gate) : replica_(replica), gate_(gate) {}
 
   // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
@@ -46,6 +47,7 @@ class ReadBarrier {
   };
 
   Replica& replica_;
+  const ServingGate& gate_;
   std::vector<Done> new_reads_;
   std::deque<Batch> batches_;  // ordered by deadline
   std::deque<Batch> confirmations_;

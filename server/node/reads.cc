@@ -16,8 +16,6 @@ constexpr size_t kWorkPerIteration = 1 << 20;
 constexpr size_t kPageWork = 1 << 20;
 constexpr size_t kKeyWork = 512;  // A key takes about as much time as this many bytes of values.
 
-Status err_canceled() { return {Code::kCancelled, "etcdserver: request canceled"}; }
-
 size_t memory_of(const mvcc::KeyValues& kvs) {
   size_t bytes = 0;
   for (const mvcc::KeyValue& kv : kvs.items) bytes += sizeof(kv) + kv.key.size() + kv.value.size();

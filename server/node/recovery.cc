@@ -119,6 +119,7 @@ Result<storage::RecoveredLog> Replica::recover() {
   storage::OpenArgs args;
   args.dir = config.data_dir;
   args.log_dir = config.log_dir;
+  args.pins_directories = true;
   args.options.log.first_segment_bytes = config.log_first_segment_bytes;
   args.options.log.segment_bytes = config.log_segment_bytes;
   args.options.log.full_spares_max =
@@ -173,7 +174,6 @@ void Replica::restore_raft(storage::RecoveredLog recovered, Bytes forced_change)
   options.uncommitted_bytes_max = plan.share(32, options.uncommitted_bytes_max);
   raft::Restored restored;
   restored.hard_state = recovered.hard_state;
-  if (config.import.move_etcd_files) etcd_hard_state = recovered.hard_state;
   restored.applied = state_.applied();
   restored.config = state_.configuration();
   restored.log_start = recovered.start - 1;

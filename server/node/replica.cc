@@ -47,14 +47,4 @@ void Replica::fatal(const Status& reason) {
   if (on_fatal_) on_fatal_(reason);
 }
 
-bool Replica::move_etcd_files() {
-  if (!etcd_hard_state) return true;
-  if (const Status status = config.import.move_etcd_files(); !status.is_ok()) {
-    fatal(Status(status.code(), "cannot move etcd's files aside: " + std::string(status.message())));
-    return false;
-  }
-  etcd_hard_state.reset();
-  return true;
-}
-
 }  // namespace fairlead::node

@@ -71,9 +71,6 @@ class Replica {
     stats.request.observe(operation, succeeded, static_cast<double>(now() - since) / 1e9);
   }
 
-  // Call this before writing a vote, an entry or a snapshot. Returns false after a fatal error.
-  bool move_etcd_files();
-
   // Stops the member with a fatal error. Only the first error is reported.
   void fatal(const Status& reason);
   bool failed() const { return failed_; }
@@ -92,18 +89,6 @@ class Replica {
   Answering answering;  // timings of the request that is being answered; answering.since is 0 between requests
   InstallProgress install;
   io::Nanos last_tick = 0;  // the scheduled time of the last tick
-
-  // Set by --fairlead-primary-gate-file. It concerns only this member, and has no effect unless the cluster is a primary.
-  bool gated = false;
-  Status check_gate() const {
-    if (!gated || !state_.replication().primary()) return {};
-    return unavailable("fairlead: this cluster does not serve clients until its role is confirmed")
-        .with_reason("ROLE_GATED");
-  }
-
-  // Set as long as etcd can start on this data directory. It is the term and vote that this process started with.
-  std::optional<raft::HardState> etcd_hard_state;
-  bool recently_imported = config.import.is_recent;
 
   bool leaving = false;   // removed from the cluster
   bool stopping = false;  // new requests are refused

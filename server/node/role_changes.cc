@@ -16,18 +16,19 @@ Status RoleChanges::check_feature_level() const {
                      ": upgrade and start all of its members");
 }
 
-void RoleChanges::change(state::RoleChange change, Done done) {
+void RoleChanges::change(state::RoleChange change, Done done, CallActive active) {
   change.random = replica_.world.random->next();
   change.time_ms = replica_.world.loop->wall_ms();
   const bool with_ancestry = replica_.state().feature_level() >= state::kLevelAncestry;
   std::string payload;
   if (with_ancestry) put_lengthed(payload, state::encode_ancestry(change.ancestry));
-  proposals_.propose_entry(with_ancestry ? state::kEntryAncestryRole : state::kEntryRole,
-                           payload + state::encode_role_change(change), OnFollower::kForward,
-                           [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
+  proposals_.propose_entry(
+      with_ancestry ? state::kEntryAncestryRole : state::kEntryRole, payload + state::encode_role_change(change),
+      OnFollower::kForward, [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); },
+      std::move(active));
 }
 
-void RoleChanges::apply_batch(const state::BatchEntry& entry, Done done) {
+void RoleChanges::apply_batch(const state::BatchEntry& entry, Done done, CallActive active) {
   if (entry.bytes.size() > replica_.config.request_bytes_max)
     return replica_.post([done = std::move(done)] { done(err_request_too_large()); });
   ApplyDone applied = [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); };
@@ -35,7 +36,7 @@ void RoleChanges::apply_batch(const state::BatchEntry& entry, Done done) {
   if (space_.exceeded_by(0) && !replica_.state().alarms().any(state::AlarmType::kNoSpace))
     return space_.refuse(std::move(applied));
   proposals_.propose_entry(state::kEntryBatch, state::encode_batch_entry(entry), OnFollower::kForward,
-                           std::move(applied));
+                           std::move(applied), std::move(active));
 }
 
 bool RoleChanges::on_state_changed() {

@@ -17,8 +17,8 @@ class RoleChanges {
 
   Status check_feature_level() const;
   // The feature level must be high enough for these.
-  void change(state::RoleChange change, Done done);
-  void apply_batch(const state::BatchEntry& entry, Done done);
+  void change(state::RoleChange change, Done done, CallActive active = {});
+  void apply_batch(const state::BatchEntry& entry, Done done, CallActive active = {});
 
   // The listener runs when the role or the timeline changes, and when seeding starts or ends.
   void set_listener(std::function<void()> listener) { listener_ = std::move(listener); }

@@ -33,7 +33,7 @@ void SnapshotInstall::set_paused(bool paused) {
 }
 
 void SnapshotInstall::run(std::unique_ptr<storage::Receiver> files, Done done) {
-  if (!replica_.move_etcd_files()) return;
+  if (!import_.before_snapshot()) return;
   const raft::HardState hard{replica_.raft->term(), replica_.raft->vote()};
   FAILPOINT(raftBeforeSaveSnap);
   replica_.store->install(std::move(files), hard, replica_.log->durable_position(),

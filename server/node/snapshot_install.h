@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "server/node/applier.h"
+#include "server/node/etcd_import.h"
 #include "server/node/replica.h"
 
 namespace fairlead::node {
@@ -21,8 +22,8 @@ class SnapshotInstall {
     std::function<void(state::State next)> replace_state;
     std::function<void()> on_durable;  // called when the installation is complete on disk
   };
-  SnapshotInstall(Replica& replica, Applier& applier, Hooks hooks)
-      : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}
+  SnapshotInstall(Replica& replica, EtcdImport& import, Applier& applier, Hooks hooks)
+      : replica_(replica), import_(import), applier_(applier), hooks_(std::move(hooks)) {}
 
   void set_paused(bool paused);  // pauses or resumes applying entries
   // Returns whether a checkpoint or the previous install is still in progress.
@@ -44,6 +45,7 @@ class SnapshotInstall {
   void acknowledge();
 
   Replica& replica_;
+  EtcdImport& import_;
   Applier& applier_;
   const Hooks hooks_;
   bool confirming_log_ = false;

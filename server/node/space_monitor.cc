@@ -35,7 +35,7 @@ class DeletedFileCheck {
 
   // Runs on a worker, which also closes a segment that the log has removed meanwhile.
   void run(io::Disk& disk) {
-    has_manifest_ = disk.exists(dir_ + "/manifest");
+    has_manifest_ = !disk.was_moved(dir_) && disk.exists(dir_ + "/manifest");
     if (has_manifest_) storage::report_missing_files(disk, dir_, *data_files_);
     data_files_.reset();
     std::erase_if(segments_, [](const auto& segment) { return !segment.file->is_detached_from(segment.path); });
@@ -81,14 +81,14 @@ void SpaceMonitor::start() {
   measure();
 }
 
-void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
-  if (replica_.gated)
-    if (Status s = replica_.check_gate(); !s.is_ok())
+void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done, CallActive active) {
+  if (gate_.is_closed())
+    if (Status s = gate_.check(); !s.is_ok())
       return replica_.post([s = std::move(s), done = std::move(done)] { done(s, nullptr); });
   const uint64_t cost = state::quota_cost(command);
   if (cost > 0 && (free_space_.low() || exceeded_by(cost)) && replica_.state().replication().primary())
     return refuse(std::move(done));
-  proposals_.propose_command(caller, command, OnFollower::kForward, std::move(done));
+  proposals_.propose_command(caller, command, OnFollower::kForward, std::move(done), std::move(active));
 }
 
 uint64_t SpaceMonitor::quota_bytes() const {

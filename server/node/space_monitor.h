@@ -14,17 +14,23 @@
 #include "server/node/memory_monitor.h"
 #include "server/node/proposals.h"
 #include "server/node/replica.h"
+#include "server/node/serving_gate.h"
 
 namespace fairlead::node {
 
 class SpaceMonitor {
  public:
-  SpaceMonitor(Replica& replica, Proposals& proposals, AlarmChanges& alarms, Checkpointer& checkpointer,
-               const MemoryMonitor& memory)
-      : replica_(replica), proposals_(proposals), alarms_(alarms), checkpointer_(checkpointer), memory_(memory) {}
+  SpaceMonitor(Replica& replica, const ServingGate& gate, Proposals& proposals, AlarmChanges& alarms,
+               Checkpointer& checkpointer, const MemoryMonitor& memory)
+      : replica_(replica),
+        gate_(gate),
+        proposals_(proposals),
+        alarms_(alarms),
+        checkpointer_(checkpointer),
+        memory_(memory) {}
 
   // Proposes a client's command if there is space for it.
-  void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
+  void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done, CallActive active);
   bool exceeded_by(uint64_t cost) const;  // whether `cost` more bytes would exceed the quota or the memory limit
   bool nearly_full() const;               // whether the disk is short, or 80% of the quota or memory is used
   void refuse(ApplyDone done);            // fails a write with "database space exceeded"
@@ -53,6 +59,7 @@ class SpaceMonitor {
   bool may_disarm_alarm_of(MemberId member) const;
 
   Replica& replica_;
+  const ServingGate& gate_;
   Proposals& proposals_;
   AlarmChanges& alarms_;
   Checkpointer& checkpointer_;  // writes the applied state to data files, so that space can be reclaimed

@@ -65,6 +65,7 @@ struct Stats {
   GroupCommitStats group_commit;
   uint64_t snapshots_installed = 0;
   uint64_t leases_expired = 0;
+  uint64_t lease_checkpoints = 0;
   uint64_t free_bytes = 0;      // on the disk, at the last look; 0: none yet
   uint64_t hash_checks = 0;     // rounds in which the members' hashes were compared
   int64_t hash_check_time = 0;  // nanoseconds of workers, for HashKV, since a comparison began

@@ -6,7 +6,7 @@
 
 namespace fairlead::node {
 
-void Users::change(const state::Caller& caller, const state::AuthChange& change, AuthDone done) {
+void Users::change(const state::Caller& caller, const state::AuthChange& change, AuthDone done, CallActive active) {
   const std::string payload = state::auth_payload(caller, change);
   if (payload.size() > replica_.config.request_bytes_max)
     return replica_.post([done = std::move(done)] { done(err_request_too_large(), Index()); });
@@ -19,7 +19,7 @@ void Users::change(const state::Caller& caller, const state::AuthChange& change,
                     change.kind == Kind::kRoleGrant;
   if (adds && space_.exceeded_by(payload.size())) return space_.refuse(std::move(applied));
   constexpr size_t kRecordBytes = 512, kCopies = 4;
-  proposals_.propose_entry(state::kEntryAuth, payload, OnFollower::kForward, std::move(applied),
+  proposals_.propose_entry(state::kEntryAuth, payload, OnFollower::kForward, std::move(applied), std::move(active),
                            adds ? kRecordBytes + kCopies * payload.size() : 0);
 }
 

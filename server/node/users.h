@@ -18,7 +18,7 @@ class Users {
       : replica_(replica), proposals_(proposals), space_(space) {}
 
   // Permissions are checked when the change is applied. `done` receives its log index.
-  void change(const state::Caller& caller, const state::AuthChange& change, AuthDone done);
+  void change(const state::Caller& caller, const state::AuthChange& change, AuthDone done, CallActive active = {});
   identity::SimpleTokens& tokens() { return tokens_; }
 
   void on_applied(const state::AuthChange& change);

@@ -39,7 +39,7 @@ void stamp_v2_commands(raft::Propose& forwarded, int64_t time) {
 
 // ---- writes
 
-void V2Store::write(v2::Command command, WriteDone done) {
+void V2Store::write(v2::Command command, WriteDone done, CallActive active) {
   CHECK(v2::is_valid_path(command.path), "a v2 path must be normalized");
   command.time = v2_time(*replica_.world.loop);
   // A deep path creates far more data than its length. The margin lets ordinary writes continue until NOSPACE.
@@ -49,20 +49,22 @@ void V2Store::write(v2::Command command, WriteDone done) {
   std::string payload = v2::encode_command(command);
   if (payload.size() > replica_.config.request_bytes_max)
     return refuse(std::move(done), std::string(err_request_too_large().message()));
-  if (level_reached() || replica_.stopping) return propose(payload, OnFollower::kForward, std::move(done));
+  if (level_reached() || replica_.stopping)
+    return propose(payload, OnFollower::kForward, std::move(done), std::move(active));
   // A new cluster serves clients a moment before its last member has connected.
   if (queued_.size() >= kV2WritesHeldMax || queued_bytes_ >= kHeldBytesMax) return refuse_for_level(std::move(done));
   queued_bytes_ += payload.size();
-  queued_.push_back({std::move(payload), std::move(done), replica_.now() + 2 * replica_.config.election_timeout});
+  queued_.push_back(
+      {std::move(payload), std::move(done), std::move(active), replica_.now() + 2 * replica_.config.election_timeout});
 }
 
-void V2Store::propose(std::string_view payload, OnFollower on_follower, WriteDone done) {
+void V2Store::propose(std::string_view payload, OnFollower on_follower, WriteDone done, CallActive active) {
   auto answer = [this, done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
     if (status.is_ok()) return done(*applied_);
     if (status == state::err_no_space()) ++stats_.writes_refused;
     done(failure(std::string(status.message())));
   };
-  proposals_.propose_entry(state::kEntryV2, payload, on_follower, std::move(answer));
+  proposals_.propose_entry(state::kEntryV2, payload, on_follower, std::move(answer), std::move(active));
 }
 
 void V2Store::refuse(WriteDone done, std::string cause) {
@@ -81,7 +83,7 @@ void V2Store::on_feature_level_raised() {
   queued_bytes_ = 0;
   for (QueuedWrite& held : std::exchange(queued_, {})) {
     store_fixed(&held.payload[v2::kCommandTimeOffset], v2_time(*replica_.world.loop));
-    propose(held.payload, OnFollower::kForward, std::move(held.done));
+    propose(held.payload, OnFollower::kForward, std::move(held.done), std::move(held.active));
   }
 }
 
@@ -103,7 +105,7 @@ void V2Store::tick() {
 void V2Store::expire() {
   const std::optional<int64_t> due = replica_.state().v2().next_expiration();
   if (!due || expiring_ || !replica_.raft->is_leader() || replica_.stopping || !level_reached()) return;
-  if (!replica_.state().replication().primary() || replica_.gated) return;
+  if (!replica_.state().replication().primary() || gate_.is_closed()) return;
   const int64_t now = v2_time(*replica_.world.loop) + (PLANTED(kV2ExpiresEarly) ? 2 * io::kSecond : 0);
   if (*due > now) return;
   expiring_ = true;

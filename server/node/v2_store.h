@@ -13,6 +13,7 @@
 
 #include "server/node/proposals.h"
 #include "server/node/replica.h"
+#include "server/node/serving_gate.h"
 
 namespace fairlead::node {
 
@@ -53,10 +54,11 @@ class V2Store {
     uint64_t hash = 0;
   };
 
-  V2Store(Replica& replica, Proposals& proposals) : replica_(replica), proposals_(proposals) {}
+  V2Store(Replica& replica, const ServingGate& gate, Proposals& proposals)
+      : replica_(replica), gate_(gate), proposals_(proposals) {}
 
   // Fills in the command's time and quota, and proposes it. Its string views need to live only during the call.
-  void write(state::v2::Command command, WriteDone done);
+  void write(state::v2::Command command, WriteDone done, CallActive active = {});
   void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }  // the memory left for data also caps the quota
   void set_listener(V2Listener* listener) { listener_ = listener; }
   V2Stats& stats() { return stats_; }
@@ -76,15 +78,17 @@ class V2Store {
   struct QueuedWrite {
     std::string payload;
     WriteDone done;
+    CallActive active;
     io::Nanos deadline = 0;
   };
   bool level_reached() const { return replica_.state().feature_level() >= state::kLevelV2; }
-  void propose(std::string_view payload, OnFollower on_follower, WriteDone done);
+  void propose(std::string_view payload, OnFollower on_follower, WriteDone done, CallActive active = {});
   void refuse(WriteDone done, std::string cause);
   void refuse_for_level(WriteDone done);
   void expire();
 
   Replica& replica_;
+  const ServingGate& gate_;
   Proposals& proposals_;
   uint64_t memory_left_ = state::kUnlimitedMemory;
   V2Listener* listener_ = nullptr;

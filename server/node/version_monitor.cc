@@ -6,9 +6,10 @@
 
 namespace fairlead::node {
 
-void VersionMonitor::change_version(const state::VersionChange& change, Done done) {
-  proposals_.propose_entry(state::kEntryVersion, state::encode_version_change(change), OnFollower::kForward,
-                           [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
+void VersionMonitor::change_version(const state::VersionChange& change, Done done, CallActive active) {
+  proposals_.propose_entry(
+      state::kEntryVersion, state::encode_version_change(change), OnFollower::kForward,
+      [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); }, std::move(active));
 }
 
 // Runs on the leader: immediately while the cluster has no version, and then every few seconds.

@@ -21,7 +21,7 @@ class VersionMonitor {
   VersionMonitor(Replica& replica, Proposals& proposals, const Roster& roster, Checkpointer& checkpointer)
       : replica_(replica), proposals_(proposals), roster_(roster), checkpointer_(checkpointer) {}
 
-  void change_version(const state::VersionChange& change, Done done);
+  void change_version(const state::VersionChange& change, Done done, CallActive active = {});
   const std::vector<state::ApiLevel>& versions_seen() const { return versions_seen_; }  // since startup, ascending
 
   // Returns the highest feature level that a peer supports, or 0 if it has never connected.

@@ -143,6 +143,7 @@ void Channel::on_readable() {
     received_bytes_ += r.bytes;
     if (r.bytes > 0) heard_at_ = loop_.now();
     parse();
+    if (r.bytes > 0 && awaits_body_ && !closed_) handler_->on_partial_body(*this);
     if (!r.error.is_ok()) return close(r.error);
     if (r.eof) return close(unavailable("connection closed by the peer"));
     if (r.would_block || r.bytes < std::min(room.size(), kReadChunkBytes)) return;
@@ -195,7 +196,8 @@ bool Channel::parse_frame() {
   if (crc32c_extend(crc32c(rest.substr(0, 16)), head) != load_fixed<uint32_t>(rest.data() + 16))
     return close(data_loss("checksum mismatch in a frame header from a peer")), false;
   const std::string_view buffered = rest.substr(kPrefixBytes + head_size, body_size);
-  if (!large_body_ && buffered.size() < body_size) {
+  awaits_body_ = !large_body_ && buffered.size() < body_size;
+  if (awaits_body_) {
     if (body_size < kReadChunkBytes) return false;
     large_body_ = std::make_unique<BytesBuilder>(body_size);
     large_body_end_ = buffered.copy(large_body_->data(), buffered.size());

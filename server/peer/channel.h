@@ -53,6 +53,8 @@ class ChannelHandler {
   virtual Verdict judge(Channel&, const Hello& theirs) = 0;
   virtual void on_established(Channel&) = 0;
   virtual void on_frame(Channel&, uint8_t type, std::string_view head, const Bytes& body) = 0;
+  // More of a frame's body has arrived, but not all of it.
+  virtual void on_partial_body(Channel&) {}
   // The other side refused us: on_closed follows.
   virtual void on_refused(Channel&, const Verdict& verdict) = 0;
   // Last callback. `why` says who ended it.
@@ -120,6 +122,7 @@ class Channel final : public io::StreamHandler {
   size_t in_end_ = 0;
   std::unique_ptr<BytesBuilder> large_body_;  // is read in place; its head is the unparsed input
   size_t large_body_end_ = 0;
+  bool awaits_body_ = false;  // The head of a frame has arrived and is valid.
   io::Nanos heard_at_;
   std::deque<Bytes> out_;
   size_t queued_bytes_ = 0;

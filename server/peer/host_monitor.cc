@@ -29,4 +29,14 @@ bool HostMonitor::check(io::Nanos now, const io::AckState& state) {
          state.silence >= 2 * heartbeat_interval_ + state.round_trip;
 }
 
+void SuspicionThreshold::on_outage_ended(io::Nanos now, io::Nanos length) {
+  if (PLANTED(kThresholdNotRaised) || (PLANTED(kToleratedOutageForgotten) && length < value(now))) return;
+  value_ = std::clamp(2 * length, value(now), election_timeout_);
+  last_outage_ = now;
+}
+
+io::Nanos SuspicionThreshold::value(io::Nanos now) const {
+  return now - last_outage_ < kOutageMemory || PLANTED(kThresholdStaysRaised) ? value_ : 0;
+}
+
 }  // namespace fairlead::peer

@@ -26,4 +26,26 @@ class HostMonitor {
   std::optional<io::Nanos> waiting_since_;  // the first check that found unacknowledged data
 };
 
+// An outage after which the same process continues was no reason for an election, and links that fail once tend to fail
+// again. The next silence must therefore last twice as long, until no outage has occurred for kOutageMemory.
+constexpr io::Nanos kOutageMemory = 300 * io::kSecond;
+
+class SuspicionThreshold {
+ public:
+  explicit SuspicionThreshold(io::Nanos election_timeout) : election_timeout_(election_timeout) {}
+
+  void on_outage_ended(io::Nanos now, io::Nanos length);
+  // The silence that is required in addition to the HostMonitor's evidence, from 0 to the election timeout.
+  io::Nanos value(io::Nanos now) const;
+  // No silence reaches the highest threshold, which leaves the decision to Raft's randomized election timeout.
+  bool is_reached(io::Nanos now, io::Nanos silence) const {
+    return value(now) < election_timeout_ && silence >= value(now);
+  }
+
+ private:
+  io::Nanos election_timeout_;
+  io::Nanos value_ = 0;
+  io::Nanos last_outage_ = 0;
+};
+
 }  // namespace fairlead::peer

@@ -55,5 +55,27 @@ TEST(HostMonitor, DiscardsEvidenceFromItsOwnPause) {
   EXPECT_TRUE(monitor.check(660 * kMillisecond, lost_host(660 * kMillisecond)));
 }
 
+TEST(SuspicionThreshold, DoublesTheLongestRecentOutageUpToTheElectionTimeout) {
+  SuspicionThreshold threshold(io::kSecond);
+  EXPECT_TRUE(threshold.is_reached(0, 0));
+  threshold.on_outage_ended(0, 300 * kMillisecond);
+  threshold.on_outage_ended(0, 200 * kMillisecond);
+  EXPECT_FALSE(threshold.is_reached(0, 599 * kMillisecond));
+  EXPECT_TRUE(threshold.is_reached(0, 600 * kMillisecond));
+  threshold.on_outage_ended(0, 700 * kMillisecond);
+  EXPECT_EQ(threshold.value(0), io::kSecond);
+  EXPECT_FALSE(threshold.is_reached(0, 5 * io::kSecond));
+}
+
+TEST(SuspicionThreshold, ReturnsToTheDefaultOnlyAfterAPeriodWithoutAnyOutage) {
+  SuspicionThreshold threshold(io::kSecond);
+  threshold.on_outage_ended(0, 400 * kMillisecond);
+  threshold.on_outage_ended(kOutageMemory - 1, 200 * kMillisecond);
+  EXPECT_EQ(threshold.value(2 * kOutageMemory - 2), 800 * kMillisecond);
+  EXPECT_EQ(threshold.value(2 * kOutageMemory - 1), 0);
+  threshold.on_outage_ended(2 * kOutageMemory, 200 * kMillisecond);
+  EXPECT_EQ(threshold.value(2 * kOutageMemory), 400 * kMillisecond);
+}
+
 }  // namespace
 }  // namespace fairlead::peer

@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/codec.h"
 #include "base/failpoint.h"
+#include "base/planted.h"
 #include "base/text.h"
 
 namespace fairlead::peer {
@@ -19,6 +20,7 @@ struct Transport::Peer final : ChannelHandler {
   bool remote = false;
   bool timed_out = false;  // the channel is being closed because the peer is silent
   bool suspected = false;  // Its host seems to be lost, although the channel is open.
+  std::optional<io::Nanos> outage_since;  // Its host has acknowledged nothing on this channel since then.
   std::vector<std::string> addresses;
   size_t next_address = 0;
   size_t next_snapshot_address = 0;  // retries take turns
@@ -41,6 +43,7 @@ struct Transport::Peer final : ChannelHandler {
   void on_established(Channel&) override {
     redial.reset();
     suspected = false;
+    if (!PLANTED(kRestartRaisesThreshold)) outage_since.reset();
     stats.connected_at = transport.world_.loop->now();
     stats.last_error.clear();
     told_error.clear();
@@ -48,6 +51,10 @@ struct Transport::Peer final : ChannelHandler {
                                                                       {"remote-peer-name", transport.name_of(id)},
                                                                       {"address", channel->peer_address()}});
     transport.callbacks_.on_connected(id, true);
+  }
+  void on_partial_body(Channel&) override {
+    transport.on_heard(*this);
+    if (transport.callbacks_.on_partial_message) transport.callbacks_.on_partial_message(id);
   }
   void on_frame(Channel& c, uint8_t type, std::string_view head, const Bytes& body) override {
     transport.on_heard(*this);
@@ -330,18 +337,33 @@ void Transport::ping() {
   });
 }
 
-void Transport::monitor(MemberId id, io::Nanos heartbeat_interval) {
+void Transport::monitor(MemberId id, io::Nanos heartbeat_interval, io::Nanos election_timeout) {
   if (std::exchange(monitored_, id) == id) return;
+  if (!threshold_) threshold_.emplace(election_timeout);
   host_monitor_.emplace(heartbeat_interval);
   schedule_host_check(world_.loop->now() + host_monitor_->first_check_after());
 }
 
 // The check is postponed only when it is near, so that it costs neither a wakeup nor a timer for each message.
 void Transport::on_heard(Peer& peer) {
-  if (std::exchange(peer.suspected, false)) callbacks_.on_suspected(peer.id, false);
+  if (peer.outage_since) end_outage(peer);
   if (peer.id != monitored_ || !host_monitor_) return;
   const io::Nanos now = world_.loop->now(), delay = host_monitor_->first_check_after();
   if (host_check_at_ < now + delay / 2) schedule_host_check(now + delay);
+}
+
+// The data came on the same connection, so the process is the same.
+void Transport::end_outage(Peer& peer) {
+  const io::Nanos now = world_.loop->now(), length = now - *std::exchange(peer.outage_since, std::nullopt);
+  const io::Nanos before = threshold_->value(now);
+  threshold_->on_outage_ended(now, length);
+  if (threshold_->value(now) > before)
+    world_.log->warn("the link to the leader was down briefly; an early election now needs a longer outage",
+                     {{"remote-peer-id", hex(peer.id.value)},
+                      {"remote-peer-name", name_of(peer.id)},
+                      {"outage-ms", length / io::kMillisecond},
+                      {"threshold-ms", threshold_->value(now) / io::kMillisecond}});
+  if (std::exchange(peer.suspected, false)) callbacks_.on_suspected(peer.id, false);
 }
 
 void Transport::schedule_host_check(io::Nanos at) {
@@ -359,7 +381,9 @@ void Transport::check_host() {
   if (now < due) return schedule_host_check(due);
   const std::optional<io::AckState> state = peer.channel->ack_state();
   if (!state || peer.suspected) return;
-  if (!host_monitor_->check(now, *state)) {
+  const bool is_lost = host_monitor_->check(now, *state);
+  if (is_lost && !peer.outage_since) peer.outage_since = now - state->silence;
+  if (!is_lost || !threshold_->is_reached(now, state->silence)) {
     peer.channel->send(kFramePing, {});
     peer.channel->flush();
     return schedule_host_check(now + host_monitor_->check_interval());

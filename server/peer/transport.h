@@ -54,6 +54,8 @@ struct TransportCallbacks {
   std::function<std::string(MemberId)> name;  // for the log; may be empty
   std::function<Verdict(const Hello& theirs)> judge;
   std::function<void(raft::Message)> on_message;
+  // A part of a message has arrived. On a slow link, it may be long until the rest and the heartbeats follow. Optional.
+  std::function<void(MemberId from)> on_partial_message;
   std::function<void(MemberId from, std::string_view head)> on_app;
   std::function<void(MemberId, bool connected)> on_connected;
   // A connection was closed, reset or refused, as opposed to timed out or replaced. It follows on_connected. Optional.
@@ -77,7 +79,8 @@ class Transport {
   void set_peer(MemberId id, std::vector<std::string> addresses);
   void remove_peer(MemberId id);
   // Monitors the host of a peer that sends a message in every heartbeat interval, instead of the previous one.
-  void monitor(MemberId id, io::Nanos heartbeat_interval);
+  void monitor(MemberId id, io::Nanos heartbeat_interval, io::Nanos election_timeout);
+  io::Nanos suspicion_threshold() const { return threshold_ ? threshold_->value(world_.loop->now()) : 0; }
   // A stream that was accepted on the peer port and begins with kMagic.
   void accept(std::unique_ptr<io::Stream> stream, std::string first);
 
@@ -109,6 +112,7 @@ class Transport {
   void adopt(std::unique_ptr<Channel> channel, MemberId from, bool remote);
   void ping();
   void on_heard(Peer& peer);
+  void end_outage(Peer& peer);
   void schedule_host_check(io::Nanos at);
   void check_host();
   void bury(std::unique_ptr<Channel> channel);
@@ -124,6 +128,7 @@ class Transport {
   io::TimerId ping_timer_ = 0;
   MemberId monitored_;
   std::optional<HostMonitor> host_monitor_;
+  std::optional<SuspicionThreshold> threshold_;  // It outlasts changes of the monitored peer.
   io::TimerId host_check_timer_ = 0;
   io::Nanos host_check_at_ = 0;  // 0 if no check is scheduled
 };

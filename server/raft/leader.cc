@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kReadRoundsMax = 64;
 // Heartbeats without an answer to an Append after which a probe asks what arrived.
 constexpr uint32_t kQuietHeartbeatsMax = 3;
+// A probe is repeated at every heartbeat, so copies of a large one would fill a slow link before the first had arrived.
+constexpr size_t kProbeBytesMax = 16 << 10;
 
 // The value that at least a quorum has reached. Quadratic, which for a few voters is cheaper than an allocation.
 template <typename T>
@@ -483,6 +485,8 @@ void Raft::send_entries(Progress& peer) {
 // Sends what follows next - 1, and notes that it is on its way.
 void Raft::send_append(Progress& peer, Entries entries) {
   auto& self = std::get<Leader>(state_);
+  if (peer.state == ProgressState::kProbe && entries.size_bytes() > kProbeBytesMax && !PLANTED(kLargeProbeRepeated))
+    entries = Entries();
   Index prev = peer.next - 1;
   Index last_sent = prev + entries.size();
   if (peer.state == ProgressState::kProbe) {

@@ -230,6 +230,18 @@ void Raft::connected(MemberId member, bool is_connected) {
   if (is_connected) maybe_campaign_at_bootstrap();
 }
 
+void Raft::receiving(MemberId member) {
+  if (Progress* peer = find_peer(member); peer && !PLANTED(kPartialProposalIgnored)) {
+    peer->active = true;
+    peer->silent_ticks = 0;
+  }
+  const bool from_leader = member == leader_ || member == failover_.suspect();
+  if (!from_leader || election_elapsed_ == 0 || PLANTED(kPartialAppendIgnored)) return;  // one reply per tick
+  follow(member);
+  std::get<Follower>(state_).heartbeat_due = true;
+  dirty_ = true;
+}
+
 void Raft::tick() {
   failover_.tick();
   if (is_leader()) return tick_leader();

@@ -211,6 +211,8 @@ class Raft {
   // A connection to the member was closed, reset or refused, or its host acknowledges nothing. Mere silence does not
   // count. Starts a failover if the member is the leader.
   void connection_failed(MemberId member);
+  // A part of a message from the member has arrived. That counts as a heartbeat or its reply, which may wait behind it.
+  void receiving(MemberId member);
   // Call this kFailoverStepsPerTick times per tick while failover().active().
   void failover_step();
 

@@ -75,7 +75,7 @@ node::Config Cluster::config_of(size_t member) {
   c.feature_level = members_[member].program;
   c.strict_reconfig_check = config_.strict_reconfig_check;
   c.learners_max = kGuests;
-  c.lease_checkpoint = config_.lease_checkpoint_interval > 0;
+  if (config_.lease_checkpoint_interval > 0) c.lease_checkpoints = mvcc::LeaseCheckpoints::kPeriodic;
   c.lease_checkpoint_interval = config_.lease_checkpoint_interval;
   if (members_[member].join) {
     c.initial_cluster_new = false;
@@ -168,7 +168,7 @@ void Cluster::open(size_t member, const io::World& world) {
   Machine& m = members_[member];
   m.world = world;
   m.tap = std::make_unique<peer::MessageTap>(world, 2380, std::bind_front(&Cluster::disturb, this, member));
-  m.world.net = m.tap.get();
+  if (config_.taps_messages) m.world.net = m.tap.get();
   if (background_delay)
     m.world.workers =
         delayed_workers_

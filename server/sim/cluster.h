@@ -51,7 +51,8 @@ struct ClusterConfig {
   io::Nanos auto_disarm_delay = 2 * io::kSecond;
   io::Nanos corrupt_check_interval = 0;
   bool strict_reconfig_check = true;
-  io::Nanos lease_checkpoint_interval = 0;  // 0: without checkpoints
+  io::Nanos lease_checkpoint_interval = 0;  // 0: after half of the TTL
+  bool taps_messages = true;                // Members then receive each message at once, instead of in parts.
   size_t response_budget_bytes = 0;         // 0: chosen by the seed
   bool two_releases = false;                // founders begin with an older program, and change it when they start
   uint32_t older_level = state::kLevelFirst;  // that the older program knows
@@ -87,6 +88,7 @@ struct Counters {
   uint64_t leases_expired = 0;
   uint64_t partitions = 0;
   uint64_t clogs = 0;
+  uint64_t slow_links = 0;
   uint64_t resets = 0;
   uint64_t pauses = 0;
   uint64_t pauses_tried = 0;  // in a cluster that is well (trials.h)
@@ -149,6 +151,7 @@ void for_each_counter(Counters& c, F&& f) {
   f("defragmentations", c.cleanings), f("hash checks", c.hash_checks), f("space alarms", c.space_alarms);
   f("cold reads", c.cold_reads), f("leases expired", c.leases_expired), f("partitions", c.partitions),
       f("clogs", c.clogs);
+  f("slow links", c.slow_links);
   f("resets", c.resets), f("pauses", c.pauses), f("pauses tried", c.pauses_tried);
   f("slow disks", c.slow_disks), f("failed syncs", c.failed_syncs);
   f("transfers", c.transfers), f("wipes", c.wipes), f("messages repeated", c.messages_repeated);

@@ -1,11 +1,9 @@
 #include "server/sim/failovers.h"
 
-#include <algorithm>
-#include <functional>
 #include <iterator>
 #include <string>
 
-#include "server/sim/cluster.h"
+#include "server/sim/small_cluster.h"
 
 namespace fairlead::sim {
 namespace {
@@ -13,14 +11,10 @@ namespace {
 using io::kMillisecond;
 using io::kSecond;
 
-class FailoverScenario {
+class FailoverScenario : SmallCluster {
  public:
   FailoverScenario(uint64_t seed, bool trace, SeedResult& result)
-      : result_(result), prng_(seed ^ 0xFA110), cluster_(seed, config(), &result.counters) {
-    cluster_.trace = trace;
-    if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
-    cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { fail("a member exited: " + g.why.to_string()); };
-  }
+      : SmallCluster("failover", seed, config(seed), trace, result), prng_(seed ^ 0xFA110), config_(config(seed)) {}
 
   void run(uint64_t seed) {
     using S = FailoverScenario;
@@ -29,26 +23,22 @@ class FailoverScenario {
                                          &S::pause_leader,  &S::pause_distant_leader, &S::fill_leaders_windows};
     form();
     if (ok()) (this->*kFaults[seed % std::size(kFaults)])();
-    cluster_.world().heal_all_links();
-    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
-    expect("the cluster did not recover", [this] { return pending_ == 0 && settled(); });
+    start_members();
     if (ok() && cluster_.node(leader_)->keyspace().revision() != 1 + writes_) fail("a write was lost or applied twice");
-    result_.hash ^= cluster_.world().scheduler().trace_hash();
-    result_.events += cluster_.world().scheduler().events_run();
+    finish();
   }
 
  private:
   static constexpr int64_t kLongLease = 1, kShortLease = 2, kShortTtl = 8;
 
-  ClusterConfig config() const {
+  static ClusterConfig config(uint64_t seed) {
     ClusterConfig c;
-    c.election = election_;
+    c.election = io::sim::Prng(seed ^ 0xFA110).between(2, 5) * kSecond;  // far above the slowest simulated sync
     return c;
   }
 
   void form() {
-    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
-    expect("the members did not form a cluster", [this] { return settled(); });
+    start_members();
     grant(kLongLease, 3600);
     if (!ok()) return;
     const MemberId to = cluster_.node(prng_.below(kMembers))->member_id();
@@ -109,10 +99,9 @@ class FailoverScenario {
     if (prng_.chance(0.5)) {
       cluster_.world().reject_connections(cluster_.host(member), cluster_.host(leader_));
     } else {
-      cluster_.world().set_link(cluster_.host(member), cluster_.host(leader_), false);
-      cluster_.world().set_link(cluster_.host(leader_), cluster_.host(member), false);
+      set_link(member, leader_, false);
     }
-    if (wait(2 * election_, [&] { return term() > before; })) fail("one broken link deposed a live leader");
+    if (wait(2 * config_.election, [&] { return term() > before; })) fail("one broken link deposed a live leader");
   }
 
   void flap_follower() {
@@ -132,7 +121,8 @@ class FailoverScenario {
 
   void flap_leaders() {
     size_t changes = 0;
-    for (const io::Nanos end = cluster_.now() + raft::kFailoverTimeouts * election_; ok() && cluster_.now() < end;) {
+    for (const io::Nanos end = cluster_.now() + raft::kFailoverTimeouts * config_.election;
+         ok() && cluster_.now() < end;) {
       const size_t before = leader_;
       send_requests(prng_.below(kMembers));
       reset_all(leader_);
@@ -148,7 +138,7 @@ class FailoverScenario {
   // The followers confirm the leader's read barrier, and elect a successor before the leader reads their replies.
   void renew_on_deposed_leader() {
     grant(kShortLease, kShortTtl);
-    const io::Nanos pause = election_ * prng_.between(40, 130) / 100;
+    const io::Nanos pause = config_.election * prng_.between(40, 130) / 100;
     cluster_.in_turn(leader_, [this, pause](node::Node& node) {
       node.lessor().keep_alive(kShortLease, [this, &node](const Status& status, int64_t ttl) {
         if (!status.is_ok() || ttl == 0) return;
@@ -167,13 +157,6 @@ class FailoverScenario {
            " ms after a renewal");
   }
 
-  void grant(int64_t id, int64_t ttl) {
-    cluster_.in_turn(leader_, [id, ttl, done = track("a grant")](node::Node& node) {
-      node.lessor().grant(id, ttl, [done](const Status& status, const mvcc::ApplyResult*) { done(status); });
-    });
-    expect("a lease was not granted", [this] { return pending_ == 0 && settled(); });
-  }
-
   // Returns while the requests are at a random stage.
   void send_requests(size_t member, size_t value_bytes = 0) {
     ++writes_;
@@ -190,66 +173,17 @@ class FailoverScenario {
     cluster_.world().run_for(prng_.between(0, 1500) * io::kMicrosecond);
   }
 
-  // Returns the callback of a request that must succeed.
-  node::Done track(const char* request) {
-    ++pending_;
-    return [this, request](const Status& status) {
-      --pending_;
-      if (!status.is_ok()) fail(std::string(request) + " failed: " + status.to_string());
-    };
-  }
-
   void reset_all(size_t member) {
     for (size_t other = 0; other < kMembers; ++other)
       if (other != member) cluster_.world().reset_connections(cluster_.host(member), cluster_.host(other));
   }
 
-  // Returns whether all members follow one leader and have applied its log. Updates leader_.
-  bool settled() {
-    if (cluster_.leader() < 0) return false;
-    leader_ = static_cast<size_t>(cluster_.leader());
-    const raft::Raft& leader = cluster_.node(leader_)->raft();
-    for (size_t m = 0; m < kMembers; ++m) {
-      const node::Node* node = cluster_.node(m);
-      if (!node || !node->published() || node->raft().leader() != leader.id() || node->applied() != leader.last_index())
-        return false;
-    }
-    return true;
-  }
+  io::Nanos before_timeout() const { return config_.election - 4 * config_.heartbeat; }
 
-  Term term() {
-    Term highest;
-    for (size_t m = 0; m < kMembers; ++m)
-      if (const node::Node* node = cluster_.node(m)) highest = std::max(highest, node->raft().term());
-    return highest;
-  }
-
-  bool wait(io::Nanos limit, const std::function<bool()>& condition) {
-    for (const io::Nanos end = cluster_.now() + limit; ok() && cluster_.now() < end;) {
-      if (condition()) return true;
-      cluster_.world().run_for(5 * kMillisecond);
-    }
-    return false;
-  }
-  void expect(const char* otherwise, const std::function<bool()>& condition) {
-    if (!wait(120 * kSecond, condition)) fail(otherwise);
-  }
-  void fail(const std::string& what) {
-    if (ok())
-      result_.wrong = "failover, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
-  }
-  bool ok() const { return result_.wrong.empty(); }
-  size_t follower(size_t i) const { return (leader_ + 1 + i) % kMembers; }
-  io::Nanos before_timeout() const { return election_ - 4 * config().heartbeat; }
-
-  SeedResult& result_;
   io::sim::Prng prng_;
-  const io::Nanos election_ = prng_.between(2, 5) * kSecond;  // far above the slowest simulated sync
-  size_t leader_ = 0;
-  size_t pending_ = 0;
+  const ClusterConfig config_;
   int64_t writes_ = 0;
   io::Nanos renewed_at_ = 0;
-  Cluster cluster_;
 };
 
 }  // namespace

@@ -20,7 +20,7 @@ void Nemesis::plan_next() {
 }
 
 void Nemesis::act() {
-  switch (prng_.below(22)) {
+  switch (prng_.below(24)) {
     case 0:
     case 1:
     case 2:
@@ -57,6 +57,10 @@ void Nemesis::act() {
       return reject();
     case 20:
       return flap();
+    case 21:
+      return short_outages();
+    case 22:
+      return slow_link();
     default:
       if (with_wipe_ && !wiped_) return wipe();
       return end_one();
@@ -198,6 +202,30 @@ void Nemesis::flap() {
         if (other != member) cluster_->world().reset_connections(cluster_->host(member), cluster_->host(other));
     });
   }
+}
+
+void Nemesis::short_outages() {
+  ++counters_->partitions;
+  const size_t member = leader_or_any();
+  say("short outages of " + Cluster::name(member));
+  io::Nanos at = 0;
+  for (int i = 0; i < 3; ++i) {
+    cluster_->world().scheduler().after(at, nullptr, "nemesis.outage", [this, member] {
+      if (!calm_) isolate(member, true, true);
+    });
+    at += prng_.between(100, 700) * kMillisecond;
+    cluster_->world().scheduler().after(at, nullptr, "nemesis.heal", [this] { heal(); });
+    at += prng_.between(100, 1500) * kMillisecond;
+  }
+}
+
+void Nemesis::slow_link() {
+  ++counters_->slow_links;
+  const size_t member = leader_or_any();
+  say("limit the bandwidth of " + Cluster::name(member));
+  cluster_->world().limit_bandwidth(cluster_->host(member), prng_.between(20, 500) * 1000);
+  cluster_->world().scheduler().after(prng_.between(200, 5000) * kMillisecond, nullptr, "nemesis.heal",
+                                      [this] { heal(); });
 }
 
 void Nemesis::pause() {

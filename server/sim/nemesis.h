@@ -1,5 +1,5 @@
 // What goes wrong: ends of processes (killed, without power, at the n-th disk operation), partitions of any shape,
-// clogged links, broken connections, pauses, slow disks, failing syncs, moved leaders; and, in some seeds, a machine
+// clogged and slow links, broken connections, pauses, slow disks, failing syncs, moved leaders; and, in some seeds, a machine
 // that comes back with an empty disk. One thing at a time every second or so, on top of what still goes on.
 #pragma once
 
@@ -41,6 +41,8 @@ class Nemesis {
   void reset();
   void reject();
   void flap();
+  void short_outages();
+  void slow_link();
   void pause();
   void slow_disk();
   void transfer();

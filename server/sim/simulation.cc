@@ -21,6 +21,7 @@
 #include "server/sim/slow_members.h"
 #include "server/sim/standbys.h"
 #include "server/sim/trials.h"
+#include "server/sim/unstable_links.h"
 #include "server/sim/v2_load.h"
 #include "server/sim/watcher.h"
 #include "server/sim/workload.h"
@@ -112,7 +113,7 @@ class Simulation {
     c.log_keep_bytes = prng.chance(0.5) ? 0 : size_t{16 << 10} << prng.below(4);
     c.value_cache_bytes = size_t{1 << 10} << prng.below(10);
     c.watch_progress_interval = prng.between(1, 10) * kSecond;
-    if (with_lease_checkpoints(seed))
+    if (with_lease_checkpoints(seed) && seed % 2 == 0)
       c.lease_checkpoint_interval = io::sim::Prng(seed ^ 0x1EA5E1).between(300, 2500) * kMillisecond;
     if (io::sim::Prng log(seed ^ 0xCA7C4); log.chance(0.3)) c.catchup_entries = uint64_t{8} << log.below(6);
     io::sim::Prng extra(seed ^ 0xD21F7);
@@ -564,6 +565,7 @@ SeedResult run_single_clusters(uint64_t seed, bool trace) {
     result.events += mishap.events();
   }
   if (result.wrong.empty()) run_failover_scenario(seed, trace, result);
+  if (result.wrong.empty() && seed % 2 == 1) run_unstable_link_scenario(seed, trace, result);
   if (result.wrong.empty() && seed % 16 == 5) run_slow_member_scenario(seed, trace, result);  // It writes megabytes.
   if (result.wrong.empty() && KeptVersions::runs_in(seed)) {
     KeptVersions kept(seed, trace, &result.counters);

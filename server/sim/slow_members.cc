@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "server/sim/cluster.h"
+#include "server/sim/small_cluster.h"
 
 namespace fairlead::sim {
 namespace {
@@ -12,13 +12,10 @@ namespace {
 using io::kMillisecond;
 using io::kSecond;
 
-class SlowMemberScenario {
+class SlowMemberScenario : SmallCluster {
  public:
   SlowMemberScenario(uint64_t seed, bool trace, SeedResult& result)
-      : result_(result), prng_(seed ^ 0x510E), cluster_(seed, config(), &result.counters) {
-    cluster_.trace = trace;
-    if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
-    cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { fail("a member exited: " + g.why.to_string()); };
+      : SmallCluster("slow members", seed, config(), trace, result), prng_(seed ^ 0x510E) {
     cluster_.background_delay = [this](size_t member) { return delays_[member]; };
     cluster_.adjust = [](size_t, node::Config& config) {
       config.recent_entries_bytes = kUnappliedBytesMax;
@@ -28,16 +25,14 @@ class SlowMemberScenario {
   }
 
   void run() {
-    for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
-    expect("the members did not form a cluster", [this] { return settled(); });
-    grant(kRenewedLease);
-    grant(kAbandonedLease);
+    start_members();
+    grant(kRenewedLease, kTtl);
+    grant(kAbandonedLease, kTtl);
     if (ok()) prng_.chance(0.5) ? slow_down_leader() : slow_down_all();
     delays_ = {};
     load_until(cluster_.now() + 10 * kSecond, 0);
     expect("the cluster did not recover", [this] { return settled(); });
-    result_.hash ^= cluster_.world().scheduler().trace_hash();
-    result_.events += cluster_.world().scheduler().events_run();
+    finish();
   }
 
  private:
@@ -111,39 +106,10 @@ class SlowMemberScenario {
       fail("a leader holds " + std::to_string(unapplied) + " unapplied entries");
   }
 
-  void grant(int64_t id) {
-    if (!ok()) return;
-    cluster_.in_turn(
-        0, [id](node::Node& node) { node.lessor().grant(id, kTtl, [](const Status&, const mvcc::ApplyResult*) {}); });
-    expect("a lease was not granted", [this, id] { return settled() && cluster_.node(0)->keyspace().lease(id); });
-  }
-
-  bool settled() {
-    if (cluster_.leader() < 0) return false;
-    const Index last = cluster_.node(static_cast<size_t>(cluster_.leader()))->raft().last_index();
-    for (size_t m = 0; m < kMembers; ++m)
-      if (const node::Node* node = cluster_.node(m); !node || !node->published() || node->applied() != last)
-        return false;
-    return true;
-  }
-
-  void expect(const char* otherwise, const std::function<bool()>& condition) {
-    for (const io::Nanos end = cluster_.now() + 120 * kSecond; ok() && !condition();
-         cluster_.world().run_for(20 * kMillisecond))
-      if (cluster_.now() > end) fail(otherwise);
-  }
-  void fail(const std::string& what) {
-    if (ok())
-      result_.wrong = "slow members, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
-  }
-  bool ok() const { return result_.wrong.empty(); }
-
-  SeedResult& result_;
   io::sim::Prng prng_;
   std::array<io::Nanos, kMembers> delays_{};
   bool is_renewing_ = false;
   io::Nanos next_renewal_ = 0;
-  Cluster cluster_;
 };
 
 }  // namespace

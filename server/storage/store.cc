@@ -194,13 +194,14 @@ Status Store::Core::begin(const OpenArgs& args, bool& first_start) {
     if (!args.may_create) return not_found(dir_ + " does not exist");
     RETURN_IF_ERROR(world_.disk->make_dirs(dir_));
   }
+  if (args.pins_directories) RETURN_IF_ERROR(world_.disk->pin_directory(dir_));
   ASSIGN_OR_RETURN(lock_, world_.disk->lock(dir_ + "/LOCK"));
   auto m = read_manifest(world_, dir_);
   first_start = m.code() == Code::kNotFound;
   if (!first_start) RETURN_IF_ERROR(m.status());
   if (log_dir_ != dir_ + "/log") {
     const bool never_started = first_start || m->local.start_counter == 0;  // the latter: made by a restore
-    RETURN_IF_ERROR(lock_log(never_started));
+    RETURN_IF_ERROR(lock_log(never_started, args.pins_directories));
     if (never_started && !first_start) RETURN_IF_ERROR(move_unused_log(*world_.disk, dir_ + "/log", log_dir_));
   }
   if (first_start) return make_first(args);
@@ -209,7 +210,7 @@ Status Store::Core::begin(const OpenArgs& args, bool& first_start) {
 }
 
 // Another data directory does not protect it.
-Status Store::Core::lock_log(bool first_start) {
+Status Store::Core::lock_log(bool first_start, bool pins_directory) {
   if (!world_.disk->exists(log_dir_)) {
     if (!first_start)
       return failed_precondition("the WAL of " + dir_ + " is not in " + log_dir_ +
@@ -217,6 +218,7 @@ Status Store::Core::lock_log(bool first_start) {
     RETURN_IF_ERROR(world_.disk->make_dirs(log_dir_));
     RETURN_IF_ERROR(world_.disk->sync_dir(parent_of(log_dir_)));
   }
+  if (pins_directory) RETURN_IF_ERROR(world_.disk->pin_directory(log_dir_));
   ASSIGN_OR_RETURN(log_lock_, world_.disk->lock(log_dir_ + "/LOCK"));
   return {};
 }

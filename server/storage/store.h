@@ -71,6 +71,7 @@ struct OpenArgs {
   bool may_create = true;    // false: a directory without a manifest is kNotFound
   std::string first_config;  // Raft configuration to write at a first start
   StoreOptions options;
+  bool pins_directories = false;  // io::Disk::pin_directory(), for a process that runs a member
 };
 
 // What the state on disk stands for.

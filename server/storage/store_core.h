@@ -106,7 +106,7 @@ class Store::Core : public std::enable_shared_from_this<Store::Core> {
 
   // --- start (blocking)
   Status begin(const OpenArgs& args, bool& first_start);
-  Status lock_log(bool first_start);
+  Status lock_log(bool first_start, bool pins_directory);
   Status make_first(const OpenArgs& args);
   Status take_existing(const OpenArgs& args);
   Status remove_orphans();

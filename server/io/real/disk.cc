@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <climits>
 #include <cstdio>
 #include <cstring>
 #include <optional>
@@ -121,6 +122,26 @@ class RealFile final : public File {
     return fstat(fd_.get(), &opened) == 0 && (named.st_dev != opened.st_dev || named.st_ino != opened.st_ino);
   }
 
+  bool is_same_file(const File& other) const override {
+    const auto* real = dynamic_cast<const RealFile*>(&other);
+    struct stat a, b;
+    return real != nullptr && fstat(fd_.get(), &a) == 0 && fstat(real->fd_.get(), &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+  }
+
+  std::optional<Permissions> permissions() const override {
+    struct stat info;
+    if (fstat(fd_.get(), &info) != 0) return std::nullopt;
+    return Permissions{info.st_mode & 0777, info.st_gid};
+  }
+
+  Status set_permissions(const Permissions& wanted) override {
+    const std::optional<Permissions> now = permissions();
+    if (now && now->group != wanted.group && fchown(fd_.get(), static_cast<uid_t>(-1), wanted.group) != 0)
+      return io_error("cannot give " + path_ + " the group " + std::to_string(wanted.group), errno);
+    return fchmod(fd_.get(), wanted.mode) == 0 ? Status::ok() : io_error("cannot set the mode of " + path_, errno);
+  }
+
   Result<uint64_t> size() const override {
     struct stat info;
     if (fstat(fd_.get(), &info) != 0) return io_error("cannot stat " + path_, errno);
@@ -214,12 +235,17 @@ Result<std::unique_ptr<RealDisk>> RealDisk::create(RealLoop* loop, LogIo log_io)
   return std::unique_ptr<RealDisk>(new RealDisk(std::move(writer), syncs));
 }
 
+int RealDisk::open_path(const std::string& path, int flags) const {
+  const auto where = pinned_.find(path);
+  return openat(where.directory(), where.name.c_str(), flags | O_CLOEXEC, 0600);
+}
+
 Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode mode) {
-  Descriptor fd(::open(path.c_str(), open_flags(mode) | O_CLOEXEC, 0600));
+  Descriptor fd(open_path(path, open_flags(mode)));
   if (!fd) return open_error(path, errno);
   Descriptor direct;
   if (mode == OpenMode::kLog && syncs_) {
-    direct = Descriptor(::open(path.c_str(), O_RDWR | O_DIRECT | O_CLOEXEC));
+    direct = Descriptor(open_path(path, O_RDWR | O_DIRECT));
     if (!direct && errno != EINVAL) return open_error(path, errno);
   }
   LogWriter* writer = mode == OpenMode::kLog ? writer_.get() : nullptr;
@@ -230,29 +256,36 @@ Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode m
 }
 
 Status RealDisk::make_dirs(const std::string& path) {
-  for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
-    std::string part = path.substr(0, end);
-    if (mkdir(part.c_str(), 0700) != 0 && errno != EEXIST) return io_error("cannot make directory " + part, errno);
+  const auto where = pinned_.find(path);
+  for (size_t end = where.name.find('/', 1);; end = where.name.find('/', end + 1)) {
+    std::string part = where.name.substr(0, end);
+    if (mkdirat(where.directory(), part.c_str(), 0700) != 0 && errno != EEXIST)
+      return io_error("cannot make directory " + path.substr(0, path.size() - (where.name.size() - part.size())), errno);
     if (end == std::string::npos) break;
   }
   struct stat info;
-  if (stat(path.c_str(), &info) != 0) return io_error("cannot make directory " + path, errno);
+  if (fstatat(where.directory(), where.name.c_str(), &info, 0) != 0)
+    return io_error("cannot make directory " + path, errno);
   return S_ISDIR(info.st_mode) ? Status::ok() : io_error("cannot make directory " + path, ENOTDIR);
 }
 
 Status RealDisk::rename(const std::string& from, const std::string& to) {
-  return ::rename(from.c_str(), to.c_str()) == 0 ? Status::ok() : io_error("rename " + from + " to " + to, errno);
+  const auto source = pinned_.find(from), target = pinned_.find(to);
+  if (renameat(source.directory(), source.name.c_str(), target.directory(), target.name.c_str()) == 0) return {};
+  return io_error("rename " + from + " to " + to, errno);
 }
 
 Status RealDisk::remove(const std::string& path) {
-  if (std::remove(path.c_str()) == 0) return Status::ok();
+  const auto where = pinned_.find(path);
+  if (unlinkat(where.directory(), where.name.c_str(), 0) == 0) return Status::ok();
+  if (errno == EISDIR && unlinkat(where.directory(), where.name.c_str(), AT_REMOVEDIR) == 0) return Status::ok();
   if (errno == ENOENT) return not_found("remove " + path + ": no such file");
   return io_error("cannot remove " + path, errno);
 }
 
 Status RealDisk::sync_dir(const std::string& path) {
   if (!syncs_) return {};
-  Descriptor fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  Descriptor fd(open_path(path, O_RDONLY | O_DIRECTORY));
   if (!fd) return open_error(path, errno);
   if (fsync(fd.get()) == 0) return {};
   // Never kResourceExhausted: names have changed already, whatever the reason.
@@ -260,8 +293,10 @@ Status RealDisk::sync_dir(const std::string& path) {
 }
 
 Result<std::vector<std::string>> RealDisk::list(const std::string& path) {
-  DIR* dir = opendir(path.c_str());
-  if (dir == nullptr) return open_error(path, errno);
+  const int fd = open_path(path, O_RDONLY | O_DIRECTORY);
+  if (fd < 0) return open_error(path, errno);
+  DIR* dir = fdopendir(fd);
+  CHECK(dir != nullptr, "cannot read an open directory");
   std::vector<std::string> names;
   errno = 0;
   while (dirent* entry = readdir(dir)) {
@@ -276,11 +311,30 @@ Result<std::vector<std::string>> RealDisk::list(const std::string& path) {
   return names;
 }
 
-bool RealDisk::exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
+bool RealDisk::exists(const std::string& path) {
+  const auto where = pinned_.find(path);
+  struct stat info;
+  return fstatat(where.directory(), where.name.c_str(), &info, 0) == 0;
+}
+
+std::string RealDisk::follow_links(const std::string& path) {
+  constexpr int kLinksMax = 40;
+  std::string followed = path, target(PATH_MAX, '\0');
+  for (int links = 0; links < kLinksMax; ++links) {
+    const auto where = pinned_.find(followed);
+    const ssize_t size = readlinkat(where.directory(), where.name.c_str(), target.data(), target.size());
+    if (size <= 0) break;
+    followed.erase(target.front() == '/' ? 0 : followed.rfind('/') + 1);
+    followed.append(target, 0, static_cast<size_t>(size));
+  }
+  return followed;
+}
 
 Result<uint64_t> RealDisk::free_bytes(const std::string& path) {
   struct statvfs info;
-  if (statvfs(path.c_str(), &info) != 0) return io_error("cannot get the free space of " + path, errno);
+  const auto where = pinned_.find(path);
+  if ((where.name == "." && where.pinned ? fstatvfs(where.directory(), &info) : statvfs(path.c_str(), &info)) != 0)
+    return io_error("cannot get the free space of " + path, errno);
   if (info.f_files > 0 && info.f_favail < kInodesLeast) return uint64_t{0};  // some file systems count none
   return static_cast<uint64_t>(info.f_bavail) * info.f_frsize;
 }
@@ -296,7 +350,7 @@ uint64_t disk_total_bytes(std::string path) {
 }
 
 Result<std::unique_ptr<File>> RealDisk::lock(const std::string& path) {
-  Descriptor fd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  Descriptor fd(open_path(path, O_RDWR | O_CREAT));
   if (!fd) return open_error(path, errno);
   if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK) return failed_precondition(path + " is locked: another process uses this data directory");

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "server/io/io.h"
+#include "server/io/real/directories.h"
 #include "server/io/real/loop.h"
 
 namespace fairlead::io {
@@ -42,10 +43,15 @@ class RealDisk final : public Disk {
   bool exists(const std::string& path) override;
   Result<uint64_t> free_bytes(const std::string& path) override;
   Result<std::unique_ptr<File>> lock(const std::string& path) override;
+  Status pin_directory(const std::string& path) override { return pinned_.pin(path); }
+  bool was_moved(const std::string& path) override { return pinned_.was_moved(path); }
+  std::string follow_links(const std::string& path) override;
   std::string_view log_mode() const override;  // "uring", "pwrite", "pwrite-buffered" or "no-sync"
 
  private:
   RealDisk(std::unique_ptr<LogWriter> writer, bool syncs);
+  int open_path(const std::string& path, int flags) const;
+  PinnedDirectories pinned_;
   std::unique_ptr<LogWriter> writer_;
   const bool syncs_;
 };

@@ -33,6 +33,25 @@ class RealDiskTest : public testing::TestWithParam<LogIo> {
   std::unique_ptr<RealDisk> disk_;
 };
 
+TEST_P(RealDiskTest, APinnedDirectoryIsUsedAfterAnotherHasTakenItsPlace) {
+  ASSERT_TRUE(disk_->make_dirs(path("data")).is_ok() && disk_->pin_directory(path("data")).is_ok());
+  EXPECT_FALSE(disk_->was_moved(path("data")));
+  std::filesystem::rename(path("data"), path("aside"));
+  std::filesystem::create_directories(path("data/restored"));
+  EXPECT_TRUE(disk_->was_moved(path("data")));
+
+  EXPECT_FALSE(disk_->exists(path("data/restored")));
+  EXPECT_EQ(disk_->remove(path("data/restored")).code(), Code::kNotFound);
+  EXPECT_TRUE(disk_->make_dirs(path("data/log/old")).is_ok() && disk_->remove(path("data/log/old")).is_ok());
+  EXPECT_TRUE(disk_->open(path("data/log/1"), OpenMode::kLog).is_ok() && disk_->lock(path("data/LOCK")).is_ok());
+  EXPECT_TRUE(disk_->rename(path("data/log/1"), path("data/manifest")).is_ok());
+  EXPECT_TRUE(disk_->sync_dir(path("data")).is_ok() && disk_->free_bytes(path("data")).is_ok());
+  EXPECT_EQ(*disk_->list(path("data")), (std::vector<std::string>{"LOCK", "log", "manifest"}));
+  EXPECT_EQ(*disk_->list(path("aside")), *disk_->list(path("data")));
+  EXPECT_EQ(std::distance(std::filesystem::directory_iterator(path("data")), {}), 1);
+  EXPECT_TRUE(disk_->make_dirs(path("data2")).is_ok() && std::filesystem::exists(path("data2")));
+}
+
 TEST_P(RealDiskTest, DurableWritesCompleteInOrderAndReadBack) {
   auto file = disk_->open(path("log"), OpenMode::kLog);
   ASSERT_TRUE(file.is_ok()) << file.status().to_string();

@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "base/time.h"
+#include "server/io/real/standard_output.h"
 
 namespace fairlead::io {
 namespace {
@@ -116,6 +117,10 @@ bool LogSink::write(std::string_view lines, const std::atomic<bool>& stop) {
 
 // A sink that is broken (a closed pipe) takes nothing more: the lines are lost, as with any program.
 bool LogSink::write_to(Target& target, std::string_view bytes, const std::atomic<bool>& stop) {
+  std::unique_lock shared(standard_output_mutex(), std::defer_lock);
+  if (is_standard_output(target.fd))
+    while (!shared.try_lock_for(std::chrono::milliseconds(100)))
+      if (stop) return false;
   while (!bytes.empty()) {
     if (stop) return false;
     pollfd ready{target.fd, POLLOUT, 0};

@@ -15,6 +15,7 @@ namespace {
 
 constexpr int kConnectTries = 6;
 constexpr Nanos kConnectRetry = 1 * kSecond;
+constexpr size_t kPacketBytes = 8 << 10;  // on a link with limited bandwidth
 
 std::string host_of(const std::string& address) { return address.substr(0, address.rfind(':')); }
 std::string port_of(const std::string& address) { return address.substr(address.rfind(':') + 1); }
@@ -79,6 +80,11 @@ struct SimNetwork::Impl {
   std::set<std::pair<HostId, HostId>> cut_links;
   std::set<std::pair<HostId, HostId>> rejected_links;
   std::map<std::pair<HostId, HostId>, Nanos> clogs;
+  struct Uplink {
+    int64_t bytes_per_second = 0;
+    Nanos busy_until = 0;
+  };
+  std::map<HostId, Uplink> uplinks;  // of the hosts with limited bandwidth
   std::vector<std::weak_ptr<Connection>> connections;
   uint64_t next_port = 40000;
 
@@ -92,6 +98,7 @@ struct SimNetwork::Impl {
   bool answers(HostId host) const { return !dark.count(host); }
 
   void send(const std::shared_ptr<Connection>& c, int to, Piece::Kind kind, std::string bytes);
+  void transmit(const std::shared_ptr<Connection>& c, int to, Piece::Kind kind, std::string bytes, Nanos leaves_at);
   void pump(const std::shared_ptr<Connection>& c, int to);
   void deliver(const std::shared_ptr<Connection>& c, int to, Piece piece);
   void wake(Side& side);
@@ -208,9 +215,22 @@ void SimNetwork::Impl::wake(Side& side) {
 }
 
 void SimNetwork::Impl::send(const std::shared_ptr<Connection>& c, int to, Piece::Kind kind, std::string bytes) {
+  const auto limited = uplinks.find(c->sides[1 - to].host);
+  if (limited == uplinks.end() || bytes.empty()) return transmit(c, to, kind, std::move(bytes), scheduler->now());
+  Uplink& uplink = limited->second;
+  for (size_t at = 0; at < bytes.size(); at += kPacketBytes) {
+    std::string packet = bytes.substr(at, kPacketBytes);
+    const Nanos duration = static_cast<Nanos>(packet.size()) * kSecond / uplink.bytes_per_second;
+    uplink.busy_until = std::max(uplink.busy_until, scheduler->now()) + duration;
+    transmit(c, to, kind, std::move(packet), uplink.busy_until);
+  }
+}
+
+void SimNetwork::Impl::transmit(const std::shared_ptr<Connection>& c, int to, Piece::Kind kind, std::string bytes,
+                                Nanos leaves_at) {
   Side& target = c->sides[to];
   HostId from = c->sides[1 - to].host;
-  target.last_at = std::max(target.last_at, scheduler->now() + delay(from, target.host));
+  target.last_at = std::max(target.last_at, leaves_at + delay(from, target.host));
   target.coming.push_back({kind, target.last_at, std::move(bytes)});
   scheduler->at(target.last_at, nullptr, "net.piece", [this, c, to] { pump(c, to); });
 }
@@ -576,7 +596,11 @@ void SimNetwork::clog(HostId from, HostId to, Nanos extra) {
   else
     impl_->clogs[{from, to}] = extra;
 }
+void SimNetwork::limit_bandwidth(HostId host, int64_t bytes_per_second) {
+  impl_->uplinks[host].bytes_per_second = bytes_per_second;
+}
 void SimNetwork::heal_all() {
+  impl_->uplinks.clear();
   impl_->cut_links.clear();
   impl_->rejected_links.clear();
   impl_->clogs.clear();

@@ -145,6 +145,7 @@ class SimNetwork {
   void set_link(HostId from, HostId to, bool up);
   bool link_up(HostId from, HostId to) const;
   void clog(HostId from, HostId to, Nanos extra);
+  void limit_bandwidth(HostId host, int64_t bytes_per_second);
   void heal_all();
   void reset(HostId a, HostId b, bool only_at_a = false);
   void reject(HostId host, HostId other);

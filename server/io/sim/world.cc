@@ -164,6 +164,9 @@ void SimWorld::pause(HostId host, Nanos duration) {
 void SimWorld::set_link(HostId from, HostId to, bool up) { impl_->network.set_link(from, to, up); }
 bool SimWorld::link_up(HostId from, HostId to) const { return impl_->network.link_up(from, to); }
 void SimWorld::clog_link(HostId from, HostId to, Nanos extra) { impl_->network.clog(from, to, extra); }
+void SimWorld::limit_bandwidth(HostId host, int64_t bytes_per_second) {
+  impl_->network.limit_bandwidth(host, bytes_per_second);
+}
 void SimWorld::heal_all_links() { impl_->network.heal_all(); }
 void SimWorld::reset_connections(HostId a, HostId b) { impl_->network.reset(a, b); }
 void SimWorld::reject_connections(HostId host, HostId other) { impl_->network.reject(host, other); }

@@ -81,6 +81,7 @@ class SimWorld {
   void set_link(HostId from, HostId to, bool up);
   bool link_up(HostId from, HostId to) const;
   void clog_link(HostId from, HostId to, Nanos extra_delay);  // 0 = as usual
+  void limit_bandwidth(HostId host, int64_t bytes_per_second);  // of all that it sends, until heal_all_links()
   void heal_all_links();
   void reset_connections(HostId a, HostId b);  // breaks them at both ends
   // Acts like a rejecting firewall on `host` until heal_all_links(). Connections with `other` are reset, which `other`

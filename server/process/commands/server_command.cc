@@ -60,16 +60,19 @@ Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   return std::make_shared<io::LogSink>(std::move(sink));
 }
 
-// The file may be a pipe. A line ending is not part of the password.
+// The file may be a pipe. The last line ending and any blank lines after it are not part of the password.
 Result<std::string> read_root_password(const std::string& path) {
   if (path.empty()) return std::string();
   const std::string flag = "--fairlead-root-password-file: ";
   std::ifstream file(path);
   if (!file) return io_error(flag + "cannot read " + path, errno);
-  std::string password(identity::kPasswordBytesMax + 3, '\0');
+  std::string password(4096, '\0');
   file.read(password.data(), static_cast<std::streamsize>(password.size()));
   password.resize(static_cast<size_t>(file.gcount()));
-  if (password.ends_with('\n')) password.resize(password.size() - (password.ends_with("\r\n") ? 2 : 1));
+  // In a file with only white space, which earlier releases accepted, just the last line ending is dropped.
+  const size_t last = password.find_last_not_of(" \t\r\n");
+  const size_t end = password.find('\n', last == std::string::npos ? password.size() - 1 : last);
+  if (end != std::string::npos) password.resize(end - (end > 0 && password[end - 1] == '\r' ? 1 : 0));
   if (password.empty() || password.size() > identity::kPasswordBytesMax || password.find('\0') != std::string::npos)
     return invalid_argument(flag + path + " must contain a password of 1 to 72 bytes, without NUL bytes");
   return password;
@@ -97,6 +100,8 @@ class ServerProcess {
     if (!settings_.limits_file.empty())
       RETURN_IF_ERROR(limits::read_limits_file(*w_.disk, settings_.limits_file).status());
     ASSIGN_OR_RETURN(settings_.audit, audit_options(options_));
+    if (settings_.audit.write_to_stream && options_.given.contains("fairlead-audit-log-size"))
+      w_.log->warn("--fairlead-audit-log-size has no effect, because the audit log goes to standard output");
     // Tools that rotate logs send SIGHUP. The audit log notices a moved file by itself.
     if (!settings_.audit.path.empty()) std::signal(SIGHUP, SIG_IGN);
     settings_.blocking_workers = &world_->lookups();

@@ -10,6 +10,7 @@
 #include "server/config/gates.h"
 #include "server/io/real/disk.h"
 #include "server/io/real/process_stats.h"
+#include "server/io/real/standard_output.h"
 #include "server/peer/channel.h"
 #include "server/process/allocator.h"
 #include "server/process/environment.h"
@@ -138,7 +139,8 @@ Result<node::Config> node_config(const Options& o) {
   c.compact_hash_check_interval = o.compact_hash_check_time_ms * io::kMillisecond;
   c.initial_corrupt_check = gate_enabled(o.feature_gates, "InitialCorruptCheck");
   c.compression = o.fairlead_compression == "zstd";
-  c.lease_checkpoint = gate_enabled(o.feature_gates, "LeaseCheckpoint");
+  if (const std::optional<bool> periodic = gate_setting(o.feature_gates, "LeaseCheckpoint"))
+    c.lease_checkpoints = *periodic ? mvcc::LeaseCheckpoints::kPeriodic : mvcc::LeaseCheckpoints::kNever;
   c.lease_checkpoint_interval = o.fairlead_lease_checkpoint_interval_ms * io::kMillisecond;
   c.free_space_floor_bytes = std::min({static_cast<uint64_t>(o.fairlead_free_space_floor_bytes),
                                        io::disk_total_bytes(c.data_dir) / kFloorShare,
@@ -172,8 +174,10 @@ Result<audit::Options> audit_options(const Options& o) {
   const Result<audit::Events> events = audit::parse_events(o.fairlead_audit_log_events);
   if (!events.is_ok())
     return invalid_argument("--fairlead-audit-log-events: " + std::string(events.status().message()));
-  return audit::Options{o.fairlead_audit_log, static_cast<uint64_t>(o.fairlead_audit_log_size_bytes), *events,
-                        o.fairlead_audit_log_strict};
+  audit::Options options{o.fairlead_audit_log, static_cast<uint64_t>(o.fairlead_audit_log_size_bytes), *events,
+                         o.fairlead_audit_log_strict};
+  if (options.path == "-" || options.path == "/dev/stdout") options.write_to_stream = io::write_to_standard_output;
+  return options;
 }
 
 net::ServerOptions client_options(const Options& o) {

@@ -173,6 +173,8 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
           if (at == running.end()) return;
           at->second.waiting = 0;
           if (!status.is_ok()) return finish(id, status, {});
+          if (const auto& active = at->second.call.active; active && !active())
+            return finish(id, {Code::kCancelled, "context canceled"}, {});
           run_on(id, std::move(client));
         },
         r.call.deadline);

@@ -57,6 +57,7 @@ struct UpstreamCall {
   net::Metadata metadata = {};
   io::Nanos deadline = 0;  // loop time; 0: none
   bool repeatable = false;
+  std::function<bool()> active = {};  // If it returns false when an endpoint is ready, the call is not sent.
 };
 
 class Upstream {

@@ -174,6 +174,8 @@ void HttpForward::list_endpoints(const net::HttpRequest& request, net::HttpReply
 
 void HttpForward::try_next(Request& r) {
   if (!r.reply->alive()) return finish(r);
+  if (!r.repeatable && !client_waits(*r.reply, *world_.loop, r.began))
+    return drop(r, "failed_sending_request", 503, "the client closed its connection before an endpoint was available");
   world_.loop->cancel_timer(r.timer);
   if (const std::string* endpoint = pick(r.tried)) {
     r.tried.push_back(*endpoint);

@@ -39,12 +39,13 @@ void LeasingWrites::run(net::CallRef call, etcdserverpb::RequestOp op, Answer th
   attempt(write);
 }
 
-// An attempt continues if its client disconnects, because canceling it would make its outcome unknown.
+// An attempt that has been sent continues if its client disconnects, because canceling it would make its outcome unknown.
 void LeasingWrites::attempt(const WritePtr& write) {
   for (Guard& guard : write->guards)
     if (guard.range_end.empty()) guard.owner_revision = keys_.begin_write(protocol_.key_of(guard.key));
   Bytes request = proto::serialize(LeasingProtocol::guarded(write->op, write->guards));
   UpstreamCall call = upstream_call(*write->call, kTxnPath, std::move(request), false);
+  call.active = call_active(write->call);
   io::Nanos latest = world_.loop->now() + kWriteAttemptTimeout;
   call.deadline = call.deadline > 0 ? std::min(call.deadline, latest) : latest;
   upstream_.unary(std::move(call), lifetime_.guard([this, write](const Status& status, const Bytes& bytes) {

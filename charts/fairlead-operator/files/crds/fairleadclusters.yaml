@@ -170,7 +170,7 @@ spec:
                           type: string
                           enum: [Enforce, Report]
               audit:
-                description: Makes each member write an audit log to /var/lib/fairlead/audit on its volume. A change replaces the pods one at a time.
+                description: Makes each member write an audit log. A change replaces the pods one at a time.
                 type: object
                 properties:
                   events:
@@ -179,8 +179,14 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: set
                     items: {type: string, enum: [Writes, Denials, Logins, Snapshots, Admin, Reads]}
+                  output:
+                    description: >-
+                      File, the default, writes the log to /var/lib/fairlead/audit on each member's volume, where fairleadctl and the
+                      console can search it. Stdout writes it to the container's standard output instead, for a log collector.
+                    type: string
+                    enum: [File, Stdout]
                   size:
-                    description: The space that the log may use on each volume, in Mi or Gi. Older lines are deleted.
+                    description: The space that the files may use on each volume, in Mi or Gi. Older lines are deleted.
                     type: string
                     pattern: '^[1-9][0-9]{0,5}[MG]i$'
                     default: 64Mi

@@ -3,6 +3,7 @@ import { render, type VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { AccessPage } from "./access";
 import { call, events, refresh, type Session, useCall } from "./api";
+import { AuditPage } from "./audit";
 import { clusterText, Dialog, Empty, fieldOf, Loaded } from "./components";
 import { KeysPage } from "./keys";
 import { LeasesPage } from "./leases";
@@ -16,6 +17,7 @@ const PAGES = [
   { name: "usage", title: "Usage", Page: UsagePage },
   { name: "leases", title: "Leases and locks", Page: LeasesPage },
   { name: "access", title: "Access", Page: AccessPage },
+  { name: "audit", title: "Audit", Page: AuditPage },
 ];
 
 function Login({ user, onDone }: { user?: string; onDone: () => void }): VNode {

@@ -13,6 +13,7 @@ interface Finding {
   member?: string;
   text: string;
   advice?: string;
+  page?: string;
 }
 interface Member {
   id?: string;
@@ -38,7 +39,7 @@ interface Overview {
 function Findings({ findings }: { findings: Finding[] }): VNode {
   return (
     <ul class="findings">
-      {findings.map(({ check, level, member, text, advice }, i) => (
+      {findings.map(({ check, level, member, text, advice, page }, i) => (
         <li key={i}>
           {badge(LEVELS[level], level)}
           <span class="muted">{check}</span>
@@ -46,6 +47,7 @@ function Findings({ findings }: { findings: Finding[] }): VNode {
             {member && <strong>{member}: </strong>}
             {text}
             {advice && level !== "unknown" && <div class="muted">What to do: {advice}</div>}
+            {page && <div class="muted">In the manual: {code(page)}</div>}
           </div>
         </li>
       ))}
