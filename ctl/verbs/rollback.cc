@@ -12,6 +12,7 @@
 #include "ctl/cli/result_file.h"
 #include "ctl/client/bulk.h"
 #include "ctl/snapshot/archives.h"
+#include "ctl/verbs/rollback_quotas.h"
 #include "ctl/verbs/verbs.h"
 #include "proto/replication.grpc.pb.h"
 
@@ -444,6 +445,14 @@ void rollback(Context& c) {
     archived = *std::move(read);
   }
   Plan plan = Planner(c, client).make(std::move(archived));
+  if (const std::string problem = find_exceeded_quota(client, plan.changes); !problem.empty()) {
+    preview(plan, stderr);
+    fail(kExitError,
+         problem + ", and run this command again. Nothing was written." +
+             (c.given("from-archive")
+                  ? ""
+                  : " A compaction would free space, but also destroy the revisions that this rollback needs."));
+  }
   if (c.given("from-archive") && !plan.changes.empty()) {
     preview(plan, json ? stderr : stdout);
     if (!c.on("dry-run") && !c.on("yes")) confirm();

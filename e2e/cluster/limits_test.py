@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import re
 import secrets
 
 import pytest
@@ -166,3 +167,101 @@ def test_users_have_their_own_rate_limits_and_see_only_their_own_quotas(work):
     assert member.call("lease/keepalive", {"ID": lease}, token=tokens["a"])["result"]["TTL"] == "600"
     for user in "root", "b":
         member.call("kv/range", {"key": b64("b/1")}, token=tokens[user])
+
+
+def enable_users(member, *names):
+    """Gives each user the root role, and returns the flag of the user root and the tokens."""
+    password = secrets.token_hex(8)
+    for user in "root", *names:
+        member.ctl("user", "add", f"{user}:{password}")
+        member.ctl("user", "grant-role", user, "root")
+    member.ctl("auth", "enable")
+    tokens = {user: member.call("auth/authenticate", {"name": user, "password": password})["token"] for user in ("root", *names)}
+    return f"--user=root:{password}", tokens
+
+
+def is_throttled(member, token, method, body):
+    """Uses up the user's rate first. A request that passes by luck is repeated, so it must be repeatable."""
+    for _ in range(5):
+        while member.request("POST", "/v3/kv/range", {"key": b64("x")}, headers={"Authorization": token}).status == 200:
+            pass
+        if "too many requests" in member.request("POST", f"/v3/{method}", body, headers={"Authorization": token}).text:
+            return True
+    return False
+
+
+def test_a_rate_limit_never_keeps_a_lock_taken(work):
+    member = start(work, rateLimits=[{"user": "app", "requestsPerSecond": 1}], flags=["--bcrypt-cost=4"])[0]
+    _, tokens = enable_users(member, "app")
+    lease = member.call("lease/grant", {"TTL": 600}, token=tokens["root"])["ID"]
+    lock, plain = {"key": b64("lock")}, {"key": b64("plain")}
+    member.call("kv/put", plain, token=tokens["root"])
+    owned = [lock | {"target": "CREATE", "result": "GREATER"}]
+    for method, body in [
+        ("kv/deleterange", lock),
+        ("kv/txn", {"compare": owned, "success": [{"request_delete_range": lock}], "failure": [{"request_range": lock}]}),
+        ("lock/unlock", lock),
+    ]:
+        member.call("kv/put", lock | {"lease": lease}, token=tokens["root"])
+        assert is_throttled(member, tokens["app"], "kv/range", lock)
+        member.call(method, body, token=tokens["app"])
+        assert "kvs" not in member.call("kv/range", lock, token=tokens["root"])
+
+    member.call("kv/put", lock | {"lease": lease}, token=tokens["root"])
+    never = [lock | {"target": "CREATE", "result": "LESS"}]
+    assert is_throttled(member, tokens["app"], "kv/txn", {"compare": never, "success": [{"request_delete_range": lock}, *puts("other")]})
+    assert is_throttled(member, tokens["app"], "kv/deleterange", plain)
+    assert is_throttled(member, tokens["app"], "kv/deleterange", lock | {"range_end": b64("m")})
+
+
+def test_doctor_names_throttled_users_and_quotas_that_exceed_the_store(work):
+    quotas = {"prefix": "c/*/", "bytes": "1GiB"}, {"prefix": "c/*/events/", "bytes": "1GiB"}
+    rates = [{"user": "*", "requestsPerSecond": 1}, {"user": "root", "requestsPerSecond": 1000}]
+    member = start(work, *quotas, rateLimits=rates, mode="report", flags=["--bcrypt-cost=4"])[0]
+    root, tokens = enable_users(member, "billing", "crawler")
+
+    def warnings():
+        findings = json.loads(member.ctl(root, "doctor", "--sample=0s", "-w=json", code=None).stdout)["findings"]
+        return {finding["check"]: finding for finding in findings if finding["level"] == "warn"}
+
+    member.ctl(root, "put", "c/a/events/1", "")
+    assert not {"prefix-quota", "rate-limit"} & set(warnings()), "a quota within another one does not count"
+    member.ctl(root, "put", "c/b/1", "")
+    for user in ["billing"] * 10 + ["crawler"] * 20:
+        member.call("kv/range", {"key": b64("x")}, token=tokens[user])
+    found = warnings()
+    assert (
+        "grow to 2.5 GiB together" in found["prefix-quota"]["text"] and found["prefix-quota"]["page"] == "docs/sharing.md#quotas-by-prefix"
+    )
+    assert re.search(r'"crawler" \(\d+ requests, only reported\), "billing"', found["rate-limit"]["text"])
+    assert "billing" not in member.request("GET", "/metrics").text
+
+
+@pytest.mark.parametrize(
+    ("quota", "flags", "error"),
+    [
+        ({"bytes": "400KiB"}, [], r'the prefix "t/a/" would need a quota of (\d+KiB)'),
+        ({"keys": 300}, [], r'the prefix "t/a/" would need a quota of (301) keys'),
+        ({"keys": 1000}, ["--quota-backend-bytes=500000"], "Raise --quota-backend-bytes"),
+    ],
+)
+def test_a_rollback_that_a_quota_would_stop_writes_nothing(work, quota, flags, error):
+    member = start(work, {"prefix": "t/*/", **quota}, flags=flags)[0]
+    for batch in range(3):
+        member.call("kv/txn", {"success": [{"request_put": put(f"t/a/{batch}-{i}", 900)} for i in range(100)]})
+    member.ctl("del", "t/a/", "--prefix")
+    revision = member.put("t/a/z", "")["header"]["revision"]
+    rollback = "rollback", "--prefix=t/", "--to-rev=4"
+    needed = re.search(error, member.ctl(*rollback, code=1).stderr)
+    assert needed and member.status()["header"]["revision"] == revision
+    if needed.groups():
+        reload(member, f"quotas: [{{prefix: t/*/, {next(iter(quota))}: {needed[1]}}}]")
+        assert "300 put, 1 deleted" in member.ctl(*rollback).stdout
+
+
+def test_a_rollback_waits_for_a_rate_limit(work):
+    member = start(work, rateLimits=[{"user": "root", "requestsPerSecond": 20, "burst": 1}], flags=["--bcrypt-cost=4"])[0]
+    member.call("kv/txn", {"success": puts(*(f"a/{i}" for i in range(100)))})
+    member.ctl("del", "a/", "--prefix")
+    root, _ = enable_users(member)
+    assert "100 put" in member.ctl(root, "rollback", "--prefix=a/", "--to-rev=2").stdout
