@@ -2,6 +2,7 @@
 
 import argparse
 import collections
+import concurrent.futures
 import contextlib
 import fcntl
 import os
@@ -16,14 +17,18 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from cluster import BenchError, harness
-from figures import RELEASE, US
+from figures import RELEASE, THEM, US
+from links import Links
 from members import Cluster, Member
 from namespaces import namespace
 from processes import Process
 
 LOCAL, REMOTE = "10.99.0.1", "10.99.0.2"  # Both exist only in the private network namespace.
+FAULT_PERIOD = 4
+MORE_THAN_ETCD_MAX = 2
 
 
 @dataclass(frozen=True)
@@ -34,6 +39,12 @@ class Condition:
     loss: float = 0
     round_trip: float = 0
     value_bytes: int = 256
+    outage: float = 0  # of the leader's link, every FAULT_PERIOD seconds
+    megabits: int = 0  # what each member can send in a second; a client also writes a large value every FAULT_PERIOD seconds
+
+    @property
+    def compares_with_etcd(self) -> bool:
+        return bool(self.outage or self.megabits)
 
 
 CONDITIONS = {
@@ -43,7 +54,25 @@ CONDITIONS = {
     "200 ms round trips": Condition(round_trip=0.2),
     # Large forwarded writes fill the receive window of the paused leader.
     "paused leader": Condition(pauses_leader=True, value_bytes=200_000),
+    "flapping link": Condition(outage=0.4),
+    "10 Mbit/s": Condition(megabits=10),
 }
+
+
+class AbandonedLease:
+    """Grants one lease after another, never renews them, and records the longest life."""
+
+    def __init__(self, cluster: Cluster, ttl: int) -> None:
+        self.cluster, self.ttl, self.longest = cluster, ttl, 0.0
+        self.id, self.granted_at = "", 0.0
+
+    def check(self) -> None:
+        with contextlib.suppress(harness.CallError):
+            if self.id:
+                self.longest = max(self.longest, time.monotonic() - self.granted_at)
+            if not self.id or self.cluster[0].call("lease/timetolive", {"ID": self.id}).get("TTL") == "-1":
+                self.id, self.granted_at = "", time.monotonic()
+                self.id = self.cluster[0].call("lease/grant", {"TTL": self.ttl})["ID"]
 
 
 @contextlib.contextmanager
@@ -101,6 +130,24 @@ def disturb(condition: Condition, clusters: list[Cluster], disk: Path) -> None:
     time.sleep(0.5)
 
 
+def strain_links(condition: Condition, clusters: list[Cluster], links: Links, leases: list[AbandonedLease]) -> None:
+    """Applies the condition's fault once, and returns after FAULT_PERIOD seconds."""
+    end = time.monotonic() + FAULT_PERIOD
+    leaders = [cluster.leader() for cluster in clusters]
+    if condition.outage:
+        with links.cut(leaders):
+            time.sleep(condition.outage)
+    else:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            puts = [pool.submit(leader.put, "large", os.urandom(1_400_000)) for leader in leaders]
+        if error := puts[0].exception():
+            raise BenchError(f"a large put failed: {error}")
+    while time.monotonic() < end:
+        for lease in leases:
+            lease.check()
+        time.sleep(0.1)
+
+
 def highest(cluster: Cluster, field: str) -> int:
     return max(int(member.status()["header"][field]) for member in cluster)
 
@@ -114,7 +161,9 @@ def count_elections(condition: Condition, programs: dict[str, Path], seconds: fl
     """Runs a cluster of each program at the same time. Clients write through the followers for the first half of the time."""
     with namespace("net"), namespace("mnt"), contextlib.ExitStack() as stack:
         disk = stack.enter_context(own_file_system(work)) if condition.stalls_disk else work
-        clusters = [Cluster(disk, name=name, program=path, flags=["--auto-compaction-retention=10s"]) for name, path in programs.items()]
+        links = stack.enter_context(Links(work, condition.megabits)) if condition.compares_with_etcd else None
+        options: dict[str, Any] = {"flags": ["--auto-compaction-retention=10s"], "member_class": links.new_member if links else Member}
+        clusters = [Cluster(disk, name=name, program=path, **options) for name, path in programs.items()]
         if condition.loss or condition.round_trip:
             stack.enter_context(peer_network(condition))
             for cluster in clusters:
@@ -132,8 +181,16 @@ def count_elections(condition: Condition, programs: dict[str, Path], seconds: fl
         for _ in range(condition.busy_processes):
             stack.enter_context(Process(work / "busy.log", "bash", "-c", f"while ((SECONDS < {seconds:.0f})); do :; done").spawn())
         end = time.monotonic() + seconds
+        leases = [AbandonedLease(clusters[0], ttl) for ttl in (10, 30) if condition.outage]
         while time.monotonic() < end:
-            disturb(condition, clusters, disk)
+            if links:
+                strain_links(condition, clusters, links, leases)
+            else:
+                disturb(condition, clusters, disk)
+        for lease in leases:
+            print(f"an abandoned lease of {lease.ttl} s lived for up to {lease.longest:.1f} s")
+            if lease.longest > 2 * lease.ttl + 5:
+                raise BenchError("that is more than twice its TTL plus 5 s")
         for line in (line for member in clusters[0] for line in member.lines("does not acknowledge|lost the leader")):
             print(line)
         if any(highest(cluster, "revision") < seconds for cluster in clusters):
@@ -151,9 +208,13 @@ def main() -> int:
     results = []
     for name in [args.condition] if args.condition else CONDITIONS:
         with tempfile.TemporaryDirectory(prefix="bench-elections-", dir=harness.ROOT / "build") as work:
-            counts = count_elections(CONDITIONS[name], programs, args.seconds, Path(work))
-        results.append(counts[US] <= counts.get(RELEASE, 0))
-        print("ok  " if results[-1] else "FAIL", f"{name}: {counts[US]} elections, at most {counts.get(RELEASE, 0)}", flush=True)
+            condition = CONDITIONS[name]
+            compared = {US: programs[US], THEM: harness.programs.etcd()} if condition.compares_with_etcd else programs
+            counts = count_elections(condition, compared, args.seconds, Path(work))
+        allowed = counts[THEM] + MORE_THAN_ETCD_MAX if THEM in counts else counts.get(RELEASE, 0)
+        results.append(counts[US] <= allowed)
+        theirs = f" (etcd: {counts[THEM]})" if THEM in counts else ""
+        print("ok  " if results[-1] else "FAIL", f"{name}: {counts[US]} elections, at most {allowed}{theirs}", flush=True)
     print(f"{results.count(True)} passed, {results.count(False)} failed")
     return int(not all(results))
 

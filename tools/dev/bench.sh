@@ -111,8 +111,9 @@ verb_bench() {
   if [ "${1:-}" = elections ]; then
     bench_baseline "$@"
     bench_programs fairlead-bench
+    go_programs etcd
     say "Elections under difficult conditions"
-    exec python3 -B "$root/bench/features/elections.py" "${@:2}"
+    ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/features/elections.py" "${@:2}"
   fi
   if [ "${1:-}" = everyday ]; then
     bench_baseline "$@"

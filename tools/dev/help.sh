@@ -165,7 +165,7 @@ Benchmarks:
       archive           a continuous backup's cost, lost writes and replay speed            3 min
       console           the web console's size, load times and effect on puts               6 min
       elections [--release COMMIT]
-                        count elections with busy CPUs, slow disks and lossy networks       26 min
+                        count elections with busy CPUs, slow disks and bad networks         36 min
       everyday [--release COMMIT]
                         CPU time and latency at 100 to 4,000 writes per second              8 min
       replication       a standby's lag and CPU cost, and the pause of a switchover         4 min
