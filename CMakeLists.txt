@@ -53,7 +53,7 @@ set(folders
   server/config server/bootstrap server/process server/failpoints server/sim server/main
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
   operator/controller operator/main operator/apiserver operator/sim operator/local operator/kubectl
-  ctl/backup ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/replication ctl/verbs ctl/v2 ctl
+  ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/stream ctl/backup ctl/replication ctl/verbs ctl/v2 ctl
   bench e2e examples)
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -9,7 +9,7 @@
 #include "ctl/cli/exit.h"
 #include "ctl/doctor/verbs.h"
 #include "ctl/replication/verbs.h"
-#include "ctl/snapshot/backups.h"
+#include "ctl/backup/commands/commands.h"
 #include "ctl/snapshot/verbs.h"
 #include "ctl/v2/import.h"
 #include "ctl/v2/program.h"
@@ -81,7 +81,8 @@ void add_etcdctl(Command& root) {
            Command::flag_lines(root.global_flags()).c_str());
   });
   // As etcdctl had them up to 3.5, and as its users still look for them there.
-  add_snapshot_file_verbs(*root.child("snapshot"), add_timeout);
+  add_restore_verb(*root.child("snapshot"));
+  add_snapshot_status_verb(*root.child("snapshot"), add_timeout);
 }
 
 void add_etcdutl(Command& root) {
@@ -93,7 +94,9 @@ void add_etcdutl(Command& root) {
   add_offline_defrag_verb(root, as_it_is);
   add_hashkv_verb(root, as_it_is);
   add_migrate_verb(root, as_it_is);
-  add_snapshot_file_verbs(root.add("snapshot <subcommand>", "Manages etcd node snapshots"), as_it_is);
+  Command& snapshot = root.add("snapshot <subcommand>", "Manages etcd node snapshots");
+  add_restore_verb(snapshot);
+  add_snapshot_status_verb(snapshot, as_it_is);
   root.add("version", "Prints the version of etcdutl", [](Context&) { print_version("etcdutl"); });
 }
 

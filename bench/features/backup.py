@@ -31,7 +31,7 @@ ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("FAIRLEAD_BIN", ROOT / "build/bin")).resolve()
 CTL = str(BIN / "fairleadctl")
 CONTENDER = {"name": "fairlead", "program": str(BIN / "fairlead"), "flags": ["--quota-backend-bytes=-1", "--election-timeout=5000"]}
-ZSTD_LEVEL = 3  # the same as in ctl/backup/compress.cc
+ZSTD_LEVEL = 3  # the same as in ctl/backup/format/compress.cc
 VALUE_BYTES = 8000  # two pages with its key: 128 of them are a MiB of the snapshot
 PUT_PAUSE_SECONDS = 0.002
 

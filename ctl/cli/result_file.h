@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "ctl/backup/reason.h"
+#include "base/backup_reason.h"
 #include "ctl/cli/command.h"
 
 namespace fairlead::ctl {

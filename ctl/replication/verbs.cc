@@ -16,12 +16,12 @@
 #include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
 #include "ctl/client/changes.h"
-#include "ctl/replication/archive/follower.h"
-#include "ctl/replication/process.h"
-#include "ctl/replication/sources/any_source.h"
+#include "ctl/backup/archiver/follower.h"
+#include "ctl/stream/process.h"
+#include "ctl/stream/sources/any_source.h"
 #include "ctl/replication/standby/promotion.h"
 #include "ctl/replication/standby/switchover.h"
-#include "ctl/snapshot/archives.h"
+#include "ctl/backup/commands/archives.h"
 #include "server/state/feature_level.h"
 
 namespace fairlead::ctl {

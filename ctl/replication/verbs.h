@@ -6,6 +6,5 @@
 namespace fairlead::ctl {
 
 void add_replication_verbs(Command& root);
-void add_archive_verb(Command& snapshot);
 
 }  // namespace fairlead::ctl

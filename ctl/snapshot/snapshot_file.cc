@@ -4,7 +4,6 @@
 #include "ctl/cli/exit.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
-#include "ctl/snapshot/backups.h"
 #include "ctl/snapshot/local.h"
 #include "ctl/snapshot/verbs.h"
 #include "server/bolt/inspect.h"
@@ -100,36 +99,9 @@ void hashkv(Context& c) {
   printer.database_hash(ours ? hash_of_directory(c, path) : hash_of_file(c, path));
 }
 
-// ---- snapshot restore -----------------------------------------------------------------------------------------------
-
-Command& add_restore(Command& snapshot) {
-  return snapshot
-      .add("restore <filename> --data-dir {output dir} [options]",
-           "Restores an etcd member snapshot to an etcd directory", snapshot_restore)
-      .flag(Kind::kString, "data-dir", "", "Path to the output data directory")
-      .flag(Kind::kString, "wal-dir", "", "Path to the WAL directory (use --data-dir if none given)")
-      .flag(Kind::kString, "initial-cluster", "default=http://localhost:2380",
-            "Initial cluster configuration for restore bootstrap")
-      .flag(Kind::kString, "initial-cluster-token", "etcd-cluster",
-            "Initial cluster token for the etcd cluster during restore bootstrap")
-      .flag(Kind::kString, "initial-advertise-peer-urls", "http://localhost:2380",
-            "List of this member's peer URLs to advertise to the rest of the cluster")
-      .flag(Kind::kString, "name", "default", "Human-readable name for this member")
-      .flag(Kind::kBool, "skip-hash-check", "false",
-            "Ignore snapshot integrity hash value (required if copied from data directory)")
-      .flag(Kind::kUint, "initial-memory-map-size", "10737418240",
-            "Initial memory map size of the database in bytes. It uses the default value if not defined or defined to "
-            "0")
-      .flag(Kind::kUint, "bump-revision", "0", "How much to increase the latest revision after restore")
-      .flag(Kind::kBool, "mark-compacted", "false",
-            "Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision "
-            "> 0, disallowed otherwise)");
-}
-
 }  // namespace
 
-void add_snapshot_file_verbs(Command& snapshot, const Customize& customize) {
-  add_restore(snapshot);
+void add_snapshot_status_verb(Command& snapshot, const Customize& customize) {
   customize(snapshot.add("status <filename>", "Gets backend snapshot status of a given file", snapshot_status)
                 .describe("When --write-out is set to simple, this command prints out comma-separated status lists for "
                           "each endpoint.\nThe items in the lists are hash, revision, total keys, total size.\n"));

@@ -7,7 +7,7 @@ namespace fairlead::ctl {
 
 // These commands come from etcdutl. `customize` adds the flags that differ between running as etcdutl and fairleadctl.
 using Customize = std::function<void(Command& verb)>;
-void add_snapshot_file_verbs(Command& snapshot, const Customize& customize);  // status, restore
+void add_snapshot_status_verb(Command& snapshot, const Customize& customize);
 void add_hashkv_verb(Command& root, const Customize& customize);
 void add_offline_defrag_verb(Command& root, const Customize& customize);
 void add_migrate_verb(Command& root, const Customize& customize);

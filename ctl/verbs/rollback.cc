@@ -11,7 +11,7 @@
 #include "ctl/cli/input.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/bulk.h"
-#include "ctl/snapshot/archives.h"
+#include "ctl/backup/commands/archives.h"
 #include "ctl/verbs/rollback_quotas.h"
 #include "ctl/verbs/verbs.h"
 #include "proto/replication.grpc.pb.h"

@@ -88,7 +88,7 @@ def unknown_flags(page: pathlib.Path) -> Iterator[str]:
 
 
 def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
-    folders = "server/api", "server/telemetry", "server/limits", "server/proxy", "server/discovery_service", "operator", "ctl/replication"
+    folders = "server/api", "server/telemetry", "server/limits", "server/proxy", "server/discovery_service", "operator", "ctl/backup"
     names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources(*folders)))
     for name in sorted(set(METRIC.findall(page.read_text())) - NO_METRICS):
         if not any(name == known or name.startswith(known if known.endswith("_") else known + "_") for known in names):

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "operator/kube/object.h"
-#include "operator/plan/backups.h"
+#include "operator/plan/backups/backups.h"
 
 namespace fairlead::ops {
 

@@ -14,7 +14,7 @@
 #include "operator/controller/outcome.h"
 #include "operator/kube/api.h"
 #include "operator/kube/events.h"
-#include "operator/plan/backups.h"
+#include "operator/plan/backups/backups.h"
 
 namespace fairlead::ops {
 

@@ -17,7 +17,7 @@
 #include "operator/controller/source.h"
 #include "operator/controller/volumes.h"
 #include "operator/plan/discovery_url.h"
-#include "operator/plan/pair.h"
+#include "operator/plan/pairs/pair.h"
 #include "operator/plan/plan.h"
 #include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"

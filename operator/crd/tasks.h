@@ -3,7 +3,7 @@
 #pragma once
 
 #include "operator/crd/fields.h"
-#include "operator/plan/backups.h"
+#include "operator/plan/backups/backups.h"
 
 namespace fairlead::crd {
 

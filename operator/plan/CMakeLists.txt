@@ -1,9 +1,13 @@
 # Pure: base only, no JSON, no Kubernetes.
 fairlead_library(fairlead_plan
-  COLD_SOURCES report.cc adoption.cc agents.cc role_changes.cc earlier_data.cc rollout.cc spread.cc volumes.cc
-    auth.cc automatic_restore.cc backups.cc bootstrap.cc certificates.cc discovery.cc failure.cc finalize.cc names.cc
-    operation.cc placement.cc plan.cc recovery.cc repair.cc requests.cc restore.cc roll.cc round.cc scale.cc schedule.cc
-    listings.cc pair.cc pair_status.cc reseed.cc services.cc storage.cc store_check.cc takeover.cc transport.cc upkeep.cc view.cc
+  COLD_SOURCES names.cc plan.cc report.cc round.cc view.cc
+    backups/backups.cc backups/schedule.cc
+    bootstrap/adoption.cc bootstrap/bootstrap.cc bootstrap/discovery.cc bootstrap/takeover.cc
+    data/automatic_restore.cc data/earlier_data.cc data/listings.cc data/recovery.cc data/restore.cc data/store_check.cc
+    members/failure.cc members/finalize.cc members/operation.cc members/repair.cc members/requests.cc members/scale.cc members/spread.cc
+    pairs/agents.cc pairs/pair.cc pairs/pair_status.cc pairs/reseed.cc pairs/role_changes.cc
+    pods/placement.cc pods/roll.cc pods/rollout.cc pods/services.cc pods/storage.cc pods/upkeep.cc pods/volumes.cc
+    security/auth.cc security/certificates.cc security/transport.cc
   DEPS fairlead_base)
 
 # For tests only.
@@ -11,5 +15,5 @@ fairlead_library(fairlead_plan_testing COLD_SOURCES notation.cc judge.cc DEPS fa
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_plan_worlds COLD_SOURCES world_for_test.cc DEPS fairlead_plan_testing GTest::gtest)
 endif()
-fairlead_test(plan_test SOURCES backups_test.cc conditions_test.cc plan_test.cc DEPS fairlead_plan_testing)
+fairlead_test(plan_test SOURCES backups/backups_test.cc conditions_test.cc plan_test.cc DEPS fairlead_plan_testing)
 fairlead_long_test(plan_property_test SOURCES property_test.cc DEPS fairlead_plan_worlds)

@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "ctl/replication/archive/archiver.h"
+#include "ctl/backup/archiver/archiver.h"
 #include "server/sim/program.h"
 
 namespace fairlead::sim {

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "ctl/backup/checksum.h"
-#include "ctl/replication/archive/follower.h"
-#include "ctl/replication/archive/maintenance.h"
+#include "ctl/backup/store/checksum.h"
+#include "ctl/backup/archiver/follower.h"
+#include "ctl/backup/archiver/maintenance.h"
 #include "ctl/replication/standby/replicator.h"
 #include "server/mvcc/mix.h"
 

@@ -4,7 +4,7 @@
 #include <deque>
 #include <list>
 
-#include "ctl/replication/archive/recovery.h"
+#include "ctl/backup/contents/recovery.h"
 #include "server/sim/bucket.h"
 #include "server/sim/model_cluster.h"
 #include "server/sim/simulation.h"

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "ctl/replication/stream/cluster.h"
+#include "ctl/stream/cluster.h"
 #include "server/state/replication.h"
 
 namespace fairlead::sim {

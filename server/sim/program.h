@@ -9,7 +9,7 @@
 #include <optional>
 #include <thread>
 
-#include "ctl/replication/stream/cluster.h"
+#include "ctl/stream/cluster.h"
 #include "server/io/sim/prng.h"
 
 namespace fairlead::sim {

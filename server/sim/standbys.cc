@@ -4,7 +4,7 @@
 #include <deque>
 #include <list>
 
-#include "ctl/replication/archive/recovery.h"
+#include "ctl/backup/contents/recovery.h"
 #include "ctl/replication/standby/promotion.h"
 #include "ctl/replication/standby/switchover.h"
 #include "server/sim/bucket.h"

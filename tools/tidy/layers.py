@@ -33,8 +33,11 @@ PROXY_COMMON, LEASING = "server/proxy/common", "server/proxy/leasing"
 SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
 HTTP, X509, DNS, OS, BACKUP_KEY = "base/http", "base/x509", "base/dns", "base/os", "base/backup_key"
-BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
-STREAM, SOURCES, ARCHIVE = "ctl/replication/stream", "ctl/replication/sources", "ctl/replication/archive"
+CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
+STREAM, SOURCES = "ctl/stream", "ctl/stream/sources"
+STORE, FORMAT, HISTORY = "ctl/backup/store", "ctl/backup/format", "ctl/backup/history"
+CONTENTS, ARCHIVER, BACKUP_COMMANDS = "ctl/backup/contents", "ctl/backup/archiver", "ctl/backup/commands"
+BACKUP = [STORE, FORMAT, HISTORY, CONTENTS, ARCHIVER]
 
 # folder: what it may use besides itself and base
 LAYERS = {
@@ -81,7 +84,7 @@ LAYERS = {
     SETTINGS: SERVER + [CONFIG, PROCESS],
     COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, SETTINGS, FAILPOINTS, DISCOVERY, IMPORT, DNS],
     "server/main": SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, COMMANDS, IMPORT],
-    "server/sim": SERVER + PROXIES + [DISCOVERY, STREAM, REPLICATOR, ARCHIVE, BACKUP, "proto"],
+    "server/sim": SERVER + PROXIES + BACKUP + [DISCOVERY, STREAM, REPLICATOR, "proto"],
     PLAN: [],
     CRD: [PLAN],
     KUBE: [HTTP, X509, OS],
@@ -95,19 +98,23 @@ LAYERS = {
     LOCAL: [APISERVER, KUBE, HTTP, OS],
     "operator/kubectl": [KUBE, CRD, HTTP],
     "fuzz": [],
-    BACKUP: [BACKUP_KEY, HTTP, OS, STATE],
-    STREAM: [STATE, MVCC, "proto"],
-    REPLICATOR: [STREAM, STATE, MVCC, "proto"],
-    SOURCES: [STREAM, CLIENT, CLI, BOLT, STATE, MVCC, "proto"],
-    ARCHIVE: [BACKUP, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
-    CLI: [BACKUP, BOLT, "proto"],
+    CLI: [BOLT, "proto"],
     CLIENT: [CLI, DIAGNOSIS, HTTP, X509, DNS, "proto"],
     DOCTOR: [CLIENT, CLI, CONFIG, DIAGNOSIS, HTTP, "proto"],
-    SNAPSHOT: [CLIENT, CLI, ARCHIVE, BACKUP, BACKUP_KEY, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
-    VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, OS, "proto"],
-    "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
-    "ctl/replication": [SNAPSHOT, CLIENT, CLI, BACKUP, STREAM, SOURCES, ARCHIVE, REPLICATOR, NET, BOLT, STATE, MVCC, "proto"],
-    "ctl": ["ctl/v2", "ctl/replication", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
+    SNAPSHOT: [CLIENT, CLI, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    STREAM: [STATE, MVCC, "proto"],
+    SOURCES: [STREAM, CLIENT, CLI, BOLT, STATE, MVCC, "proto"],
+    STORE: [HTTP, OS],
+    FORMAT: [STORE, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
+    HISTORY: [STATE],
+    CONTENTS: [STORE, FORMAT, HISTORY, BACKUP_KEY],
+    ARCHIVER: [STORE, FORMAT, HISTORY, CONTENTS, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
+    BACKUP_COMMANDS: BACKUP + [SNAPSHOT, SOURCES, STREAM, CLIENT, CLI, BACKUP_KEY, IMPORT, STORAGE, NET, HTTP, "proto"],
+    REPLICATOR: [STREAM, STATE, MVCC, "proto"],
+    VERBS: BACKUP + [BACKUP_COMMANDS, SNAPSHOT, CLIENT, CLI, HTTP, OS, "proto"],
+    "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, HTTP, DNS, OS, "proto"],
+    "ctl/replication": BACKUP + [BACKUP_COMMANDS, CLIENT, CLI, STREAM, SOURCES, REPLICATOR, STATE, "proto"],
+    "ctl": ["ctl/v2", "ctl/replication", VERBS, BACKUP_COMMANDS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],
     "examples": ["proto"],
@@ -216,13 +223,14 @@ def check_system_include(where, layer, header, found):
 
 def check_links(path, text, found):
     """fairlead_library(NAME ... DEPS a b c): each fairlead_* there must be a folder below."""
-    layer = layer_of(path)
+    # These folders have one list for all of their layers, and may link what their highest layer may use.
+    layer = {"ctl/backup": BACKUP_COMMANDS, STREAM: SOURCES}.get(path.rpartition("/")[0], layer_of(path))
     if layer is None:
         return
     text = re.sub(r"#.*", "", text)
     names = {"fairlead_" + re.sub("^(server|operator|base)/", "", folder).replace("/", "_"): folder for folder in LAYERS
              if folder not in ("server/main", "operator/main", "server/sim", "operator/sim", SERVER_MEMBER)}
-    names |= {"fairlead_server_member": SERVER_MEMBER, "fairlead_backup": BACKUP}  # fairlead_member is the operator's
+    names |= {"fairlead_server_member": SERVER_MEMBER, "fairlead_backup": ARCHIVER}  # fairlead_member is the operator's
     for call in re.finditer(r"fairlead_(library|binary)\s*\(([^)]*)\)|target_link_libraries\s*\(([^)]*)\)", text):
         body = call.group(2) or call.group(3) or ""
         for word in re.findall(r"\bfairlead_\w+", body):

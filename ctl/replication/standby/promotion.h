@@ -1,7 +1,7 @@
 // Promotes a standby whose source is lost.
 #pragma once
 
-#include "ctl/replication/stream/cluster.h"
+#include "ctl/stream/cluster.h"
 
 namespace fairlead::replicator {
 

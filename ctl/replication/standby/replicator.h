@@ -8,8 +8,8 @@
 
 #include "base/backoff.h"
 #include "ctl/replication/standby/target.h"
-#include "ctl/replication/stream/position.h"
-#include "ctl/replication/stream/source.h"
+#include "ctl/stream/position.h"
+#include "ctl/stream/source.h"
 
 namespace fairlead::replicator {
 

@@ -4,7 +4,7 @@
 #include <functional>
 #include <unordered_map>
 
-#include "ctl/replication/stream/cluster.h"
+#include "ctl/stream/cluster.h"
 #include "server/state/batch.h"
 
 namespace fairlead::replicator {

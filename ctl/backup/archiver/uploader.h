@@ -1,0 +1,82 @@
+// Collects a generation's entries in blocks, and uploads them on its own thread, so that a slow store does not interrupt
+// the consistent points.
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <mutex>
+
+#include "ctl/backup/format/catalog.h"
+#include "ctl/stream/source.h"
+
+namespace fairlead::archive {
+
+constexpr int64_t kIdleUploadMs = 60'000;
+
+// What the threads of an archiver share. Its functions and `env` must be thread-safe.
+struct Session {
+  replicator::Environment& env;
+  const std::atomic<bool>& stopping;
+  std::function<int64_t()> unix_ms = {};
+  std::function<std::unique_ptr<backup::Store>()> open_store = {};
+  std::function<std::shared_ptr<replicator::Source>()> open_source = {};
+  int64_t upload_interval_ms = 0;
+
+  std::atomic<int64_t> safe_at = env.now_ms();  // The store has every write from before this monotonic time.
+  std::atomic<size_t> queued_bytes = 0;
+  std::atomic<uint64_t> errors = 0;
+  std::atomic<uint64_t> change_uploads = 0;  // not counting blocks that only extend an idle time
+  std::atomic<int64_t> uploaded_ms = 0;      // the Unix time of the last consistent point that was uploaded
+
+  void report(const Status& error);  // Logs it unless it was logged within the last minute.
+  std::string recent_error();
+
+  std::mutex mutex = {};
+  std::map<std::string, int64_t> reported_at = {};
+};
+
+class Uploader {
+ public:
+  Uploader(Session& session, std::string dir, Header next, std::optional<backup::Key> key);
+  ~Uploader() { std::ignore = finish(); }
+
+  // Blocks while the queue is full. Returns kAlreadyExists if another program has changed the generation.
+  Status add(const state::Batch& batch, const ClusterStatus& position, bool records_idle_time);
+  void flush();     // Starts uploading what was added.
+  Status finish();  // Waits for that. It retries until the session stops.
+  bool has_base() const { return has_base_; }
+
+ private:
+  struct Pending {
+    Header header;
+    std::string entries;
+    int64_t due_at = 0;
+    int64_t safe_at = 0;  // the value for the session while this block is the oldest
+    bool sealed = false;
+    bool has_changes = false;
+  };
+
+  void append(const Entry& entry, bool continues);
+  void append_idle_point();
+  void wait(int64_t ms, const std::function<bool()>& condition);  // evaluates it under the lock
+  void run();
+  Status upload(backup::Store& store, Pending& block);
+
+  Session& session_;
+  const std::string dir_;
+  const std::optional<backup::Key> key_;
+  Header next_;  // Only the thread uses it.
+  std::atomic<bool> has_base_;
+
+  std::mutex mutex_;
+  std::deque<Pending> queue_;
+  size_t queued_bytes_ = 0;
+  ClusterStatus position_;
+  int64_t point_ms_ = 0, point_at_ = 0;          // the Unix and monotonic time of the newest consistent point
+  int64_t stored_ms_ = 0, stored_revision_ = 0;  // the newest one that is in a block
+  bool finishing_ = false;
+  Status failure_;
+  std::unique_ptr<replicator::Thread> thread_;
+};
+
+}  // namespace fairlead::archive
