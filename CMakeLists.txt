@@ -43,7 +43,7 @@ list(TRANSFORM fairlead_hot_libraries PREPEND fairlead_)
 # One library per folder; the link lists are the layer rule of ARCHITECTURE.md.
 # A folder appears here when it has content. Ninja compiles them in this order, and the small units of ctl keep all CPUs busy at the end.
 set(folders
-  base base/backup_key base/dns base/http base/x509
+  base base/backup_key base/dns base/http base/timeline base/x509
   server/raft server/mvcc server/state
   server/io server/bolt server/storage
   server/tls server/net server/peer server/identity

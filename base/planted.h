@@ -116,6 +116,28 @@ enum class PlantedBug : uint8_t {
   kGapHidden,             // a gap between two timelines is not listed
   kRestartDemotes,        // a replicator demotes a source although it never saw the target as a standby
   kSilenceIsSuccess,      // a switchover reports success although it cannot reach its source
+  kFutureDateCounts,  // a backup that is dated in the future counts as the newest
+  kV2IsEmpty,  // a cluster with only v2 keys counts as empty
+  kCutOffMemberConfirms,  // the snapshot of a member without a quorum counts as confirmed
+  kFirstMemberSaved,  // the first member is saved, although another one can confirm
+  kTestDataEnds,  // test data ends another timeline
+  kEmptyEndsAnyTime,  // an empty cluster is ended by data that was backed up before it
+  kFailoverEndsAtOnce,  // a forced promotion ends a parent that is still being backed up
+  kLaterBackupIgnored,  // a timeline ends although it was backed up after its successor began
+  kFutureStartEnds,  // a timeline that claims to begin in the future ends another one
+  kStoreClockIgnored,  // a timeline ends although the store's clock contradicts that
+  kSwitchoverEndsNothing,  // a switchover is no reason for its parent to end
+  kReturnedPrimaryStays,  // a lost primary that is backed up once more stays current
+  kEmptyStaysCurrent,  // a cluster that was backed up before its first use stays current
+  kRestoreLeavesEmpty,  // a cluster that restarted empty stays current after the restore
+  kSuccessorEndsNothing,  // a restored or recovered cluster does not end its predecessor
+  kConflictIgnored,  // the highest revision wins although a later backup contradicts it
+  kAdviceIgnoresPoint,  // the advice for a missing point names a later one
+  kNoGracePeriod,  // a timeline expires as soon as it seems to have ended
+  kOtherDataUnchecked,  // an archiver that waits for another one does not compare their data
+  kDisputeNotRecorded,  // an archiver does not record that another one has other data
+  kDemotedWritesPoints,  // the archiver of a demoted cluster keeps writing points
+  kDemotionNotRecorded,  // an archiver does not record that its cluster was demoted
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -151,7 +173,7 @@ enum class PlantedBug : uint8_t {
   kOperatorRevisionFalls,        // a restore goes above the snapshot's revision, but not above the cluster's
   kOperatorBackupsByName,        // backups are filed under the cluster's name, which another cluster may have
   kOperatorLocksOut,             // a snapshot that asks for passwords goes into a cluster that has none
-  kOperatorExpiresLastGood,      // a backup whose drill has failed pushes out a good one
+  kOperatorExpiresLastGood,      // a backup whose restore test has failed pushes out a good one
   kOperatorNoOverlap,            // certificates of another authority are shown to members that do not know it yet
   kOperatorSwitchesAtOnce,       // members go from http to https without speaking both
   kOperatorIgnoresPredecessor,   // members start beside those of an earlier FairleadCluster
@@ -170,6 +192,7 @@ enum class PlantedBug : uint8_t {
   kOperatorServesUnchecked,  // a primary on old volumes serves although its source cannot be reached
   kOperatorStandbyUngated,  // a new standby accepts writes until its replicator attaches
   kOperatorFollowsDrill,  // the copy of a drill counts as a primary
+  kOperatorFailoverEndsDrill,  // test data counts as a primary's after a failover or a quorum recovery
   kOperatorRestoreWithoutBackup,  // a restore does not end with a backup
   kOperatorRestoresAnyLine,  // a total loss is repaired with the newest backup of any timeline
   kOperatorAgentStays,  // an agent on a node that is not ready is not replaced
@@ -282,6 +305,28 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kGapHidden, "gap_hidden"},
     {PlantedBug::kRestartDemotes, "restart_demotes"},
     {PlantedBug::kSilenceIsSuccess, "silence_is_success"},
+    {PlantedBug::kFutureDateCounts, "future_date_counts"},
+    {PlantedBug::kV2IsEmpty, "v2_is_empty"},
+    {PlantedBug::kCutOffMemberConfirms, "cut_off_member_confirms"},
+    {PlantedBug::kFirstMemberSaved, "first_member_saved"},
+    {PlantedBug::kTestDataEnds, "test_data_ends"},
+    {PlantedBug::kEmptyEndsAnyTime, "empty_ends_any_time"},
+    {PlantedBug::kFailoverEndsAtOnce, "failover_ends_at_once"},
+    {PlantedBug::kLaterBackupIgnored, "later_backup_ignored"},
+    {PlantedBug::kFutureStartEnds, "future_start_ends"},
+    {PlantedBug::kStoreClockIgnored, "store_clock_ignored"},
+    {PlantedBug::kSwitchoverEndsNothing, "switchover_ends_nothing"},
+    {PlantedBug::kReturnedPrimaryStays, "returned_primary_stays"},
+    {PlantedBug::kEmptyStaysCurrent, "empty_stays_current"},
+    {PlantedBug::kRestoreLeavesEmpty, "restore_leaves_empty"},
+    {PlantedBug::kSuccessorEndsNothing, "successor_ends_nothing"},
+    {PlantedBug::kConflictIgnored, "conflict_ignored"},
+    {PlantedBug::kAdviceIgnoresPoint, "advice_ignores_point"},
+    {PlantedBug::kNoGracePeriod, "no_grace_period"},
+    {PlantedBug::kOtherDataUnchecked, "other_data_unchecked"},
+    {PlantedBug::kDisputeNotRecorded, "dispute_not_recorded"},
+    {PlantedBug::kDemotedWritesPoints, "demoted_writes_points"},
+    {PlantedBug::kDemotionNotRecorded, "demotion_not_recorded"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.
@@ -343,6 +388,7 @@ constexpr PlantedRule kPlantedRules[] = {
     {47, PlantedBug::kOperatorServesUnchecked, "operator_serves_unchecked"},
     {48, PlantedBug::kOperatorStandbyUngated, "operator_standby_ungated"},
     {49, PlantedBug::kOperatorFollowsDrill, "operator_follows_drill"},
+    {49, PlantedBug::kOperatorFailoverEndsDrill, "operator_failover_ends_drill"},
     {50, PlantedBug::kOperatorRestoreWithoutBackup, "operator_restore_without_backup"},
     {50, PlantedBug::kOperatorRestoresAnyLine, "operator_restores_any_line"},
     {51, PlantedBug::kOperatorAgentStays, "operator_agent_stays"},
@@ -352,8 +398,10 @@ constexpr PlantedRule kPlantedRules[] = {
 
 #ifdef FAIRLEAD_PLANTED
 inline PlantedBug planted_bug = PlantedBug::kNone;  // set once, before anything runs
+inline bool is_planted(PlantedBug bug) { return planted_bug == bug; }  // for tables of rules
 #define PLANTED(bug) (::fairlead::planted_bug == ::fairlead::PlantedBug::bug)
 #else
+inline bool is_planted(PlantedBug) { return false; }
 #define PLANTED(bug) false
 #endif
 
