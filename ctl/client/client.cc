@@ -168,17 +168,23 @@ bool is_connection_failure(const grpc::Status& status) {
 
 bool is_learner_error(const grpc::Status& status) { return is_etcd_error(status, "rpc not supported for learner"); }
 
-bool is_audit_error(const grpc::Status& status) {
-  return status.error_message().starts_with("fairlead: the audit log cannot be written");
+// The reason is in the google.rpc.ErrorInfo of the status. Older servers and proxies send only the text.
+static bool has_reason(const grpc::Status& status, std::string_view reason_prefix, std::string_view text_prefix) {
+  const std::string details = status.error_details();
+  if (details.empty()) return status.error_message().starts_with(text_prefix);
+  const ProtoMessage any(ProtoMessage(details).bytes(3)), info(any.bytes(2));
+  return info.bytes(2) == "fairlead" && info.bytes(1).starts_with(reason_prefix);
 }
 
-// The reason is in the google.rpc.ErrorInfo of the status. Older servers and proxies send only the text.
-bool is_role_error(const grpc::Status& status) {
-  const std::string details = status.error_details();
-  if (details.empty()) return status.error_message().starts_with("fairlead: this cluster ");
-  const ProtoMessage any(ProtoMessage(details).bytes(3)), info(any.bytes(2));
-  return info.bytes(2) == "fairlead" && info.bytes(1).starts_with("ROLE_");
+bool is_audit_error(const grpc::Status& status) {
+  return has_reason(status, "AUDIT_LOG_FAILING", "fairlead: the audit log cannot be written");
 }
+
+bool is_rate_limit_error(const grpc::Status& status) {
+  return !status.error_details().empty() && has_reason(status, "RATE_LIMIT_EXCEEDED", "");
+}
+
+bool is_role_error(const grpc::Status& status) { return has_reason(status, "ROLE_", "fairlead: this cluster "); }
 
 // Older etcd releases do not translate the auth errors of the Maintenance service.
 bool is_access_error(const grpc::Status& status) {

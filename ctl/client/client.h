@@ -71,6 +71,7 @@ bool is_unknown_name(const grpc::Status& status);  // the host has no address
 bool is_connection_failure(const grpc::Status& status);
 bool is_learner_error(const grpc::Status& status);
 bool is_role_error(const grpc::Status& status);   // The cluster is a standby or demoted, and did not apply the request.
+bool is_rate_limit_error(const grpc::Status& status);
 bool is_audit_error(const grpc::Status& status);  // The member has a strict audit log that fails, and did nothing.
 bool is_token_error(const grpc::Status& status);  // A new login may help.
 bool is_access_error(const grpc::Status& status);  // A new login, or one as another user, may help.

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <map>
 
+#include "base/url.h"
 #include "ctl/doctor/screen.h"
 #include "ctl/doctor/verbs.h"
 #include "proto/console.grpc.pb.h"
@@ -143,7 +144,8 @@ void print_history_json(const History& history) {
       entry.update({{"compacted", true}, {"certain", effect != AuthorsResponse::DELETE_IF_EXISTS}});
     out["revisions"].push_back(std::move(entry));
   }
-  puts(out.dump().c_str());
+  if (!history.note.empty()) out["note"] = std::string(trimmed(history.note));  // It says what was not searched.
+  puts(out.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace).c_str());
 }
 
 void print_history_table(const History& history) {

@@ -237,6 +237,7 @@ class Surveyor {
     // Who may not read this key has asked the quorum all the same.
     if (!status.ok() && !is_etcd_error(status, "permission denied") && !is_role_error(status))
       v.read_error = short_error(status);
+    v.read_throttled = is_rate_limit_error(status);
     if (v.status.islearner()) return;
     pb::AlarmResponse alarms;
     // They too are asked through the quorum: who has waited for it in vain need not wait as long again.

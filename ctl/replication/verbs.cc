@@ -11,17 +11,17 @@
 #include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
+#include "ctl/backup/archiver/follower.h"
+#include "ctl/backup/commands/point.h"
 #include "ctl/cli/input.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
 #include "ctl/client/changes.h"
-#include "ctl/backup/archiver/follower.h"
-#include "ctl/stream/process.h"
-#include "ctl/stream/sources/any_source.h"
 #include "ctl/replication/standby/promotion.h"
 #include "ctl/replication/standby/switchover.h"
-#include "ctl/backup/commands/archives.h"
+#include "ctl/stream/process.h"
+#include "ctl/stream/sources/any_source.h"
 #include "server/state/feature_level.h"
 
 namespace fairlead::ctl {
@@ -199,7 +199,7 @@ class Output {
   }
   void primary(replicator::Connection& cluster, const std::string& subject, bool promoted) const {
     const Result<ClusterStatus> status = replicator::status_of(cluster);
-    const bool drill = status.is_ok() && replicator::is_drill(*status);
+    const bool drill = status.is_ok() && replicator::has_test_data(*status);
     std::string text =
         subject + (promoted ? " is now " : " is already ") + (drill ? "a primary for a drill" : "the primary");
     if (status.is_ok())
@@ -381,11 +381,11 @@ void promote(Context& c) {
     ASSIGN_OR_RETURN(status, replicator::status_of(cluster));
     return {};
   }));
-  if (status.role() == ClusterStatus::PRIMARY && replicator::is_drill(status) != drill && (drill || c.on("force")))
-    fail(kExitError, drill
-                         ? "the cluster is a primary, and not a standby; nothing was changed"
-                         : "the cluster is a copy from a drill, which may have test data and lacks all later writes of "
-                           "its source. To keep its data anyway, save a snapshot of it and restore that");
+  if (status.role() == ClusterStatus::PRIMARY && replicator::has_test_data(status) != drill && (drill || c.on("force")))
+    fail(kExitError,
+         drill ? "the cluster is a primary, and not a standby; nothing was changed"
+               : "the cluster is a copy from a drill or a restore test, which may have test data and lacks all later "
+                 "writes of its source. To keep its data anyway, save a snapshot of it and restore that");
   if (status.role() == ClusterStatus::PRIMARY) {
     check_was_promoted(c, status);
     return output.primary(cluster, "The cluster", false);
@@ -412,7 +412,7 @@ void promote(Context& c) {
   if (drill)
     return output.line(
         "Its source is still the primary, and has no standby now. After the drill, start this cluster with empty data "
-        "directories, and run 'replicate' again.");
+        "directories and --fairlead-start-as-standby, and run 'replicate' again.");
   if (status.role() == ClusterStatus::DEMOTED)
     return output.line("If the cluster that had replaced this one is a primary, stop it. It cannot be demoted.");
   if (source_is_empty) return;

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/backoff.h"
+#include "base/timeline/messages.h"
 #include "server/mvcc/errors.h"
-#include "server/state/replication.h"
 
 namespace fairlead::replicator {
 
@@ -67,19 +67,7 @@ uint64_t timeline_of(const ClusterStatus& status) {
   return status.timelines().empty() ? 0 : status.timelines().rbegin()->id();
 }
 
-state::Ancestry ancestry_of(const ClusterStatus& status) {
-  state::Ancestry ancestry;
-  for (const fairleadpb::Branch& b : status.ancestry())
-    ancestry.push_back(
-        {b.id(), static_cast<state::Origin>(b.origin()), b.branch_revision(), b.start_revision(), b.began_ms()});
-  std::vector<state::Timeline> timelines;
-  for (const fairleadpb::Timeline& t : status.timelines())
-    timelines.push_back({t.id(), t.branch_revision(), t.forced()});
-  state::align_ancestry(ancestry, timelines);
-  return ancestry;
-}
-
-bool is_drill(const ClusterStatus& status) { return state::is_drill(ancestry_of(status)); }
+Ancestry ancestry_of(const ClusterStatus& status) { return ancestry_from_status(status); }
 
 const fairleadpb::Timeline* successor_of(uint64_t parent, const ClusterStatus& cluster) {
   for (int i = 1; i < cluster.timelines_size(); ++i)

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/timeline/ancestry.h"
 #include "proto/replication.pb.h"
-#include "server/state/ancestry.h"
 
 namespace fairlead::replicator {
 
@@ -68,8 +68,12 @@ Result<ClusterStatus> change_role(Connection& cluster, const RoleRequest& reques
 
 uint64_t timeline_of(const ClusterStatus& status);
 // Below feature level 8, and for etcd, this has only the promotions, and no times.
-state::Ancestry ancestry_of(const ClusterStatus& status);
-bool is_drill(const ClusterStatus& status);
+Ancestry ancestry_of(const ClusterStatus& status);
+inline bool has_test_data(const ClusterStatus& status) { return ancestry_of(status).is_test_data(); }
+// Only such a cluster can confirm that its data is the current data.
+inline bool serves_as_primary(const ClusterStatus& status) {
+  return status.role() == ClusterStatus::PRIMARY && !status.gated();
+}
 // Returns the timeline that followed `parent` in the history of `cluster`, or null.
 const fairleadpb::Timeline* successor_of(uint64_t parent, const ClusterStatus& cluster);
 

@@ -14,9 +14,11 @@ struct Position {
   uint32_t checksum = 0;  // of the first record of that revision, or 0 if it is unknown
   uint64_t index = 0;     // the source's applied index
 
-  static constexpr std::string_view kDiverged = "the source was restored or replaced: ";
-  static Status diverged(const std::string& evidence) { return data_loss(std::string(kDiverged) + evidence); }
-  static bool is_divergence(const Status& status) { return status.message().starts_with(kDiverged); }
+  static constexpr std::string_view kDiverged = "SOURCE_DIVERGED";
+  static Status diverged(const std::string& evidence) {
+    return data_loss("the source was restored or replaced: " + evidence).with_reason(kDiverged);
+  }
+  static bool is_divergence(const Status& status) { return status.reason() == kDiverged; }
 
   // `source` must be on the same timeline.
   Status check_source(const ClusterStatus& source) const {

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "base/time.h"
+#include "ctl/stream/clock.h"
 #include "ctl/stream/threads.h"
 
 namespace fairlead::ctl {
@@ -26,13 +27,6 @@ inline void catch_signals() {
   for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
   if (signal(SIGHUP, SIG_IGN) != SIG_IGN) sigaction(SIGHUP, &action, nullptr);  // unless it runs under nohup
 }
-
-template <typename Clock>
-int64_t clock_ms() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now().time_since_epoch()).count();
-}
-
-inline int64_t unix_ms() { return clock_ms<std::chrono::system_clock>(); }
 
 class Process final : public replicator::ThreadEnvironment {
  public:

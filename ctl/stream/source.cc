@@ -81,6 +81,10 @@ Status FairleadSource::stream(const ClusterStatus& source, const ClusterStatus& 
     chunk.base_revision = request.base_revision();
     chunk.source_revision = response.status().revision();
     chunk.superseded = response.status().target() != 0 && response.status().target() != target.instance();
+    chunk.demoted = response.status().role() == ClusterStatus::DEMOTED;
+    chunk.keys = response.status().keys();
+    chunk.users = response.status().users();
+    chunk.has_v2_writes = response.status().has_v2_writes();
     if (response.consistent()) {
       chunk.source_index = response.status().applied_index();
       chunk.replaced_kinds = all_metadata ? state::kAllMetadataKinds : 0;

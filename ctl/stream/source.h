@@ -19,10 +19,14 @@ struct Chunk {
   int64_t source_revision = 0;
   int64_t time_ms = 0;      // At this time the source was not past source_revision.
   bool superseded = false;  // The source is demoted for another cluster, which may have newer writes.
-                            // These are set at a consistent point, as in state::Batch.
+  bool demoted = false;     // The source is demoted, for any cluster.
+  // These are set at a consistent point, as in state::Batch.
   uint64_t source_index = 0;
   uint64_t replaced_kinds = 0;
   std::string metadata;
+  // What the source has, as in ClusterStatus. etcd does not report these.
+  uint64_t keys = 0, users = 0;
+  bool has_v2_writes = false;
 };
 using Consumer = std::function<Result<bool>(const Chunk&)>;  // returns whether to continue
 

@@ -80,9 +80,16 @@ bool supervise(ProcessGroup& group, const Session& session) {
   leave(0);
 }
 
+// If a rate limit ended the command, its key would stay, and block others until its lease expires.
+Client make_patient_client(Context& c) {
+  ClientOptions options = client_options(c);
+  options.waits_for_rate_limit = true;
+  return Client(std::move(options));
+}
+
 [[noreturn]] void lock(Context& c) {
   if (c.args().empty()) fail(kExitBadArgs, "lock takes a lock name argument and an optional command to execute");
-  Client client = make_client(c);
+  Client client = make_patient_client(c);
   Printer printer(c);
   int64_t ttl = c.number("ttl");
   if (ttl <= 0) {
@@ -158,7 +165,7 @@ void elect(Context& c) {
   bool listen = c.on("listen");
   if (c.args().size() == 1 && !listen) fail(kExitBadArgs, "no proposal argument but -l not set");
   if (c.args().size() == 2 && listen) fail(kExitBadArgs, "proposal given but -l is set");
-  Client client = make_client(c);
+  Client client = make_patient_client(c);
   Printer printer(c);
   if (listen) return observe(client, printer, c.args()[0]);
   campaign(client, printer, c.args()[0], c.args()[1]);

@@ -7,11 +7,12 @@
 #include <map>
 #include <utility>
 
+#include "ctl/backup/commands/point.h"
+#include "ctl/backup/history/messages.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/input.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/bulk.h"
-#include "ctl/backup/commands/archives.h"
 #include "ctl/verbs/rollback_quotas.h"
 #include "ctl/verbs/verbs.h"
 #include "proto/replication.grpc.pb.h"
@@ -69,22 +70,41 @@ class Listing {
 struct Archived {
   int64_t revision = 0;
   std::map<std::string, mvccpb::KeyValue> keys;
+  std::string generation_url;
+  bool was_chosen = false;  // The user has named the timeline or the generation.
+  bool through_proxy = false;
 };
 
-// For etcd, the cluster ID stands for the timeline.
-state::Ancestry own_ancestry(Client& client) {
+// What the endpoint reveals about the cluster behind it.
+struct Identity {
+  Ancestry line;  // For etcd, and through a proxy, the cluster ID stands for the timeline.
+  bool is_proxy = false;
+};
+
+Identity identify(Client& client) {
   using fairleadpb::Replication;
   fairleadpb::ReplicationStatus reply;
   const grpc::Status status =
       client.call<Replication>(&Replication::Stub::Status, fairleadpb::ReplicationStatusRequest(), &reply, true);
-  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-    pb::MemberListResponse members;
-    must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &members, true));
-    if (members.header().cluster_id() == 0) return {};  // a gRPC proxy
-    return {{.id = members.header().cluster_id()}};
+  if (status.error_code() != grpc::StatusCode::UNIMPLEMENTED) {
+    must(status);
+    return {replicator::ancestry_of(reply)};
   }
-  must(status);
-  return replicator::ancestry_of(reply);
+  pb::MemberListResponse members;
+  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &members, true));
+  pb::StatusResponse member;
+  must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::Status, pb::StatusRequest(), &member, true));
+  return {{{.id = member.header().cluster_id()}}, members.header().cluster_id() == 0};
+}
+
+// A proxy hides Fairlead's timeline, so the user must name it, unless the archive is of an etcd with this cluster ID.
+Status check_history_is_known(const Identity& cluster, const history::Inventory& inventory, const archive::Goal& goal) {
+  const bool is_own_etcd = inventory.timelines() == std::vector{cluster.line.timeline()};
+  if (!cluster.is_proxy || goal.timeline != 0 || inventory.items().empty() || is_own_etcd) return {};
+  return history::choose_a_timeline(inventory,
+                                    "the endpoint is a gRPC proxy, which does not tell whether the archive is of this "
+                                    "cluster. Use the endpoint of a member, or name the cluster's history",
+                                    inventory.timelines(), false);
 }
 
 Result<Archived> read_prefix(const archive::Replay& replay, const std::string& prefix, archive::Point& point) {
@@ -99,6 +119,8 @@ Result<Archived> read_prefix(const archive::Replay& replay, const std::string& p
     kv.set_key(key);
     kv.set_value(std::string(record.value));
     kv.set_lease(record.lease);
+    kv.set_create_revision(record.create);
+    kv.set_mod_revision(record.position.main);
     bytes += key.size() + record.value.size();
     return bytes <= kPlanBytesMax
                ? Status()
@@ -119,6 +141,7 @@ struct PrefixRestorer final : archive::Restorer {
   Status restore(const archive::Replay& replay, const Limits& limits) override {
     archive::Point point;
     ASSIGN_OR_RETURN(archived, read_prefix(replay, prefix, point));
+    archived.generation_url = store.url(replay.generation().dir);
     RETURN_IF_ERROR(archive::check_revision(point, limits));
     report_point(store, replay, point);
     return {};
@@ -134,13 +157,60 @@ Result<Archived> read_archived(Context& c, Client& client) {
   const backup::Location location = open_location(c, c.text("from-archive"));
   archive::Catalog catalog(*location.store);
   ASSIGN_OR_RETURN(archive::Listing listing, archive::read_archives(catalog, location, c.text("backup-name")));
-  const archive::Contents contents = archive::make_contents(*location.store, std::move(listing), {});
+  const archive::Contents contents = archive::make_contents(*location.store, std::move(listing), {}, unix_ms());
   archive::Recovery recovery = recovery_of(c, location, contents, encryption_key(c));
-  recovery.cluster = own_ancestry(client);
+  const Identity cluster = identify(client);
+  RETURN_IF_ERROR(check_history_is_known(cluster, contents.inventory, recovery.goal));
+  recovery.cluster = cluster.line;
   PrefixRestorer restorer(*location.store, c.text("prefix"));
   RETURN_IF_ERROR(archive::recover(catalog, contents, recovery, restorer));
+  restorer.archived.was_chosen = recovery.goal.timeline != 0;
+  restorer.archived.through_proxy = cluster.is_proxy;
   return std::move(restorer.archived);
 }
+
+// A timeline does not prove that the archive has this cluster's history: a cloned or reverted disk keeps its timeline, and a
+// proxy's namespace changes the names of keys. So the keys that have existed since the archived revision serve as witnesses.
+class Witnesses {
+ public:
+  explicit Witnesses(const Archived& archived) : archived_(archived) {}
+
+  void compare(const mvccpb::KeyValue& live, bool has_value) {
+    if (live.create_revision() > archived_.revision) return;
+    const auto then = archived_.keys.find(live.key());
+    const bool agrees =
+        then != archived_.keys.end() && then->second.create_revision() == live.create_revision() &&
+        (live.mod_revision() > archived_.revision ||
+         (then->second.mod_revision() == live.mod_revision() && (!has_value || then->second.value() == live.value())));
+    any_agrees_ = any_agrees_ || agrees;
+    if (!agrees && !contradiction_) contradiction_ = live.key();
+  }
+
+  // Exits unless the archive may be used.
+  void check() const {
+    const std::string revision = "revision " + std::to_string(archived_.revision);
+    if (archived_.through_proxy && (contradiction_ || !any_agrees_))
+      fail_backup(
+          invalid_argument("the keys of this prefix do not confirm that the archive is of the cluster behind this gRPC "
+                           "proxy, and that the proxy has no namespace. Nothing was written. Use the endpoint of a "
+                           "member, and put any namespace before the prefix"));
+    if (!contradiction_) return;
+    const std::string problem = "the archive does not have this cluster's history, because they disagree on " +
+                                go_quote(*contradiction_) + " at " + revision +
+                                ". It may be of a clone or of another cluster, or from before a disk was reverted";
+    if (!archived_.was_chosen)
+      fail_backup(invalid_argument(problem +
+                                   ". Nothing was written. Without --from-archive, a rollback uses the cluster's own "
+                                   "history. To write the other data anyway, pass " +
+                                   archived_.generation_url));
+    fprintf(stderr, "Warning: %s\n", problem.c_str());
+  }
+
+ private:
+  const Archived& archived_;
+  bool any_agrees_ = false;
+  std::optional<std::string> contradiction_;
+};
 
 struct Plan {
   int64_t from = 0;  // the store's revision when the plan was made
@@ -186,7 +256,9 @@ class Planner {
   // The archive may be of another cluster, so equal mod revisions prove nothing.
   void compare_with(Archived& archived) {
     check_ = [](const grpc::Status& status) { must(status); };
+    Witnesses witnesses(archived);
     for (Listing now(client_, prefix_, plan_.from, check_); now.front(); now.pop()) {
+      witnesses.compare(*now.front(), false);
       if (!archived.keys.contains(now.front()->key())) created_.push_back(now.front()->key());
       if (created_.size() == Bulk::kReadKeysMax) plan_deletions();
     }
@@ -194,8 +266,12 @@ class Planner {
       std::vector<std::string> keys;
       for (; it != archived.keys.end() && keys.size() < Bulk::kReadKeysMax; ++it) keys.push_back(it->first);
       const std::vector<Bulk::Found> now = bulk_.read(keys, plan_.from, check_);
-      for (size_t i = 0; i < keys.size(); ++i) compare(archived.keys.at(keys[i]), now[i]);
+      for (size_t i = 0; i < keys.size(); ++i) {
+        if (const Bulk::Found& live = now[i]) witnesses.compare(*live, true);
+        compare(archived.keys.at(keys[i]), now[i]);
+      }
     }
+    witnesses.check();
   }
 
   grpc::Status probe(int64_t revision, pb::RangeResponse& reply) {
@@ -447,11 +523,10 @@ void rollback(Context& c) {
   Plan plan = Planner(c, client).make(std::move(archived));
   if (const std::string problem = find_exceeded_quota(client, plan.changes); !problem.empty()) {
     preview(plan, stderr);
-    fail(kExitError,
-         problem + ", and run this command again. Nothing was written." +
-             (c.given("from-archive")
-                  ? ""
-                  : " A compaction would free space, but also destroy the revisions that this rollback needs."));
+    fail(kExitError, problem + ", and run this command again. Nothing was written." +
+                         (c.given("from-archive")
+                              ? ""
+                              : " Do not compact, because that destroys the revisions that this rollback needs."));
   }
   if (c.given("from-archive") && !plan.changes.empty()) {
     preview(plan, json ? stderr : stdout);

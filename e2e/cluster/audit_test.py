@@ -194,6 +194,14 @@ def test_repeated_rejections_are_summarized(work):
     assert retries[-1]["keys"][0]["key"] == "key299" and only(puts, user="app")["result"] == "denied"
 
 
+def test_failed_logins_for_one_account_do_not_hide_those_for_another(work):
+    member = start(work, "--bcrypt-cost=4")[0]
+    enable_auth(member, secrets.token_hex(8))
+    for name in ["app"] * 25 + ["root", "app"]:
+        member.request("POST", "/v3/auth/authenticate", {"name": name, "password": "wrong"})
+    assert [line for line in lines_of(member) if line.get("name") == "root" and line["result"] == "denied"]
+
+
 def test_lines_have_the_ids_that_the_server_chose(work):
     member = start(work, "--enable-v2", "--strict-reconfig-check=false")[0]
     lease = member.call("lease/grant", {"TTL": 600})["ID"]

@@ -214,6 +214,12 @@ def test_a_rate_limit_never_keeps_a_lock_taken(work):
     assert is_throttled(member, tokens["app"], "kv/deleterange", lock | {"range_end": b64("m")})
 
 
+def test_the_lock_command_waits_for_a_rate_limit(work):
+    member = start(work, rateLimits=[{"user": "app", "requestsPerSecond": 1}], flags=["--bcrypt-cost=4"])[0]
+    root, _ = enable_users(member, "app")
+    assert "ran" in member.ctl(root.replace("root", "app", 1), "--command-timeout=60s", "lock", "lock", "echo", "ran").stdout
+
+
 def test_doctor_names_throttled_users_and_quotas_that_exceed_the_store(work):
     quotas = {"prefix": "c/*/", "bytes": "1GiB"}, {"prefix": "c/*/events/", "bytes": "1GiB"}
     rates = [{"user": "*", "requestsPerSecond": 1}, {"user": "root", "requestsPerSecond": 1000}]

@@ -64,7 +64,7 @@ def in_code() -> set[str]:
     sources = [
         path
         for folder in ("plan", "controller")
-        for path in (ROOT / "operator" / folder).glob("*.cc")
+        for path in (ROOT / "operator" / folder).rglob("*.cc")
         if path.name not in OTHERS and f"{folder}/{path.name}" not in OTHERS and not path.stem.endswith("_test")
     ]
     words = {word for path in sources for word in WORD.findall(path.read_text())}

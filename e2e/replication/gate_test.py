@@ -44,3 +44,19 @@ def test_a_gated_cluster_becomes_a_standby(work):
     pair.replicate()
     pair.assert_equal()
     assert "first" in target.ctl("get", "key", "--consistency=s").stdout
+
+
+def test_an_empty_cluster_waits_to_become_a_standby(work):
+    source = Cluster(work, 1, name="a").start()
+    source[0].put("key", "first")
+    target = Cluster(work, 1, name="b", flags=["--fairlead-start-as-standby"]).start()
+    assert "waits to become a standby" in target.ctl("put", "key", "value", "--command-timeout=1s", code=1).stderr
+    assert target[0].request("PUT", "/v2/keys/key").status >= 500
+    assert target[0].request("GET", "/readyz/primary").status == 503
+    assert "waits for its role" in target.ctl("status", code=None).stdout
+    pair = Pair(source, target)
+    pair.replicate()
+    pair.run("switchover", "--yes")
+    target[0].stop()
+    target[0].start().put("key", "second")
+    assert target[0].request("GET", "/readyz/primary").status == 200

@@ -35,7 +35,7 @@ def test_a_drill_never_demotes_the_source(pair):
     replicator = pair.replicate()
     assert json.loads(target.ctl("promote", "--drill", "-w=json").stdout)["outcome"] == "promoted"
     assert replicator.wait() == 0
-    assert "primary (drill)" in target.ctl("status").stdout
+    assert "primary (test data)" in target.ctl("status").stdout
     target[0].put("key", "test data")
     for flags in (), ("--fence-only",):
         assert "drill" in pair.error("replicate", *flags)
@@ -236,3 +236,14 @@ def test_the_primary_remembers_its_standby_across_a_restart(pair):
     replicator.stop()
     pair.source[0].restart()
     assert len(readers()) == 1
+
+
+def test_the_standby_of_a_source_that_restarted_empty_is_not_given_up(pair):
+    replicator = pair.replicate()
+    pair.source.kill()
+    shutil.rmtree(pair.source[0].data)
+    pair.source.start()
+    assert replicator.wait() != 0
+    for message in replicator.log(), pair.error("replicate"):
+        assert "may have the only copy" in message and "promote" in message
+    assert "first" in pair.target.ctl("get", "key", "--consistency=s").stdout

@@ -18,9 +18,10 @@ std::string backup_note(const plan::Journal& journal) {
   constexpr size_t kNoteBytesMax = 1024;
   std::string note;
   // A standby's first backup can come before the comparison with its source, which its successor then repeats.
-  const plan::StoreCheck& check = journal.store_check;
-  const bool may_lack_found = check.missing.timeline == 0 && journal.seeded && !journal.last_restore;
-  if (const plan::Snapshot& backup = may_lack_found ? check.found : check.missing; backup.timeline != 0)
+  const plan::Snapshot& missing = journal.candidates[plan::Candidate::kMissing];
+  const bool may_lack_found = missing.timeline == 0 && journal.seeded && !journal.last_restore;
+  if (const plan::Snapshot& backup = may_lack_found ? journal.candidates[plan::Candidate::kEarlier] : missing;
+      backup.timeline != 0)
     note = std::string(kMissingField) + backup.cluster_uid + "," + hex(backup.timeline) + "," +
            std::to_string(backup.revision);
   std::vector<std::string> ids = journal.restore_ids;

@@ -129,7 +129,7 @@ class BackupRound {
     // A backup that is ahead of the volumes is the only copy of some writes, and waits for the user to restore it.
     o_.restoring = journal.restore.has_value() || earlier.reason == "VolumesOutdated" ||
                    earlier.reason == "CheckingStore" ||
-                   (earlier.reason == "UnusedData" && !journal.store_check.unused_backup.empty());
+                   (earlier.reason == "UnusedData" && journal.candidates.has(plan::Candidate::kBackup));
     // So is a backup that is ahead of the source. The condition cannot show that while the members are down or copying.
     const bool uncompared =
         o_.awaits_data || !o_.available || (journal.seeded && cluster_.status.replication.role == plan::Role::kUnknown);

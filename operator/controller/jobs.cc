@@ -103,7 +103,7 @@ Json list_job(const Json& owner, const crd::Cluster& cluster, const Defaults& de
   JobBuilder job(cluster, defaults, plan::Task::kList);
   Json store = crd::json_of(cluster.spec.store);
   const std::string url = store_url(store, cluster.meta.name_space + "/" + cluster.meta.name);
-  if (cluster.status.journal.store_check.by_restore) {
+  if (cluster.status.journal.store_search.by_restore) {
     job.add({"snapshot", "restore", url, "--backup-name=*", "--data-dir=/scratch/data"});
     job.mount("scratch", "/scratch", {{"emptyDir", Json::object()}}, false);
   } else {

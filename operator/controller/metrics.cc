@@ -48,9 +48,9 @@ void add_schedule(const ScheduleMetrics& f, prometheus::Registry& registry) {
         "Scheduled time of the first backup after the last successful one.", f.due_ms / 1000);
   }
   if (const std::optional<plan::DrillResult>& drill = f.status.last_drill) {
-    set("fairlead_operator_backup_drill_succeeded", "1 if the last test restore succeeded.", drill->succeeded ? 1 : 0);
-    set("fairlead_operator_backup_drill_keys", "Number of keys in the last test restore of a backup.", drill->keys);
-    set("fairlead_operator_backup_drill_hash", "HashKV of the data in the last test restore of a backup.", drill->hash);
+    set("fairlead_operator_backup_drill_succeeded", "1 if the last restore test succeeded.", drill->succeeded ? 1 : 0);
+    set("fairlead_operator_backup_drill_keys", "Number of keys in the last restore test of a backup.", drill->keys);
+    set("fairlead_operator_backup_drill_hash", "HashKV of the data in the last restore test of a backup.", drill->hash);
   }
 }
 

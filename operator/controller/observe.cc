@@ -19,7 +19,6 @@
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/pairs/pair.h"
 #include "operator/plan/plan.h"
-#include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::ops {
@@ -136,7 +135,8 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
                                ? members.discovery_url_size(token, names)
                                : members.registry_size(registry_endpoints(key, view->parsed.status.journal), token);
   o.registry = {size.is_ok(), size.is_ok() ? "" : std::string(size.status().message()), size.is_ok() ? *size : 0};
-  if (size.code() == Code::kPermissionDenied) o.registry.error.insert(0, plan::kDiscoveryAccessDenied);
+  o.registry.denied = size.code() == Code::kPermissionDenied;
+  o.registry.full = size.code() == Code::kFailedPrecondition;
   return {};
 }
 

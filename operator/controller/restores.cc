@@ -103,7 +103,7 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   for (const Json& restore : restores) RETURN_IF_ERROR(observe_restore(api, restore, view));
   const plan::Journal& journal = o.cluster.journal;
   const auto scratch = [](const plan::FormerMember& f) { return f.scratch; };
-  if (journal.restore || journal.store_check.attempts != 0 || (o.cluster.has_store && journal.store_check.pending) ||
+  if (journal.restore || journal.store_search.attempts != 0 || (o.cluster.has_store && journal.store_search.pending) ||
       (journal.operation && journal.operation->kind == plan::OperationKind::kRestore) ||
       std::any_of(journal.former.begin(), journal.former.end(), scratch)) {
     ASSIGN_OR_RETURN(o.jobs, observe_jobs(api, cluster, o.now_ms));

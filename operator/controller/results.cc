@@ -25,7 +25,7 @@ uint64_t timeline_in(const Json& result) {
   return parse_integer<uint64_t>(string_at(result, {"timeline"}), 16).value_or(0);
 }
 
-// Reads the result of `snapshot list`, or that of the test restore which replaces it on earlier images.
+// Reads the result of `snapshot list`, or that of the restore which replaces it on earlier images.
 void read_listing(const Json& result, plan::Job* job) {
   job->listed = result.contains("histories") || job->snapshot.restored;
   if (job->snapshot.restored && job->snapshot.revision > 1) job->histories.push_back(job->snapshot);
@@ -62,6 +62,7 @@ void read_result(const Json& result, plan::Job* job) {
   job->data_bytes = int_at(restored, {"bytes"});
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});
   job->has_v2 = int_at(restored, {"v2Index"}) > 0;
+  job->has_users = int_at(restored, {"users"}) > 1;
   const bool complete = job->task == plan::Task::kSave ? !job->snapshot.sha256.empty() : job->snapshot.restored;
   if (complete || job->task == plan::Task::kDelete || job->task == plan::Task::kChangeRole) {
     job->state = {Progress::kDone, kComplete, ""};
@@ -81,6 +82,21 @@ bool reports_no_data(const Json& result) {
   return message.starts_with("there is no backup below ") && message.find("that is not damaged") == std::string::npos;
 }
 
+// A restore that is refused advises flags of fairleadctl. On Kubernetes, the user sets fields instead.
+Json with_fields_for_flags(Json result) {
+  constexpr std::pair<std::string_view, std::string_view> kFields[] = {{"--timeline", "spec.source.timeline"},
+                                                                       {"--to-time", "spec.source.time"},
+                                                                       {"--to-rev", "spec.source.revision"},
+                                                                       {"the URL of", "the spec.source.path of"}};
+  const std::string original = string_at(result, {"message"});
+  std::string message = original;
+  for (const auto& [flag, field] : kFields) message = replace_all(std::move(message), flag, field);
+  if (message != original)
+    result["message"] =
+        message + "\nSet these fields in a new FairleadRestore. A path is a URL without the location of the store";
+  return result;
+}
+
 // Returns the pod's result, or the problem that prevents one, or null.
 Json result_of(const Json& pod) {
   const auto problem = [](const Json& state) {
@@ -96,7 +112,8 @@ Json result_of(const Json& pod) {
   if (const Json& container = task_container(pod); container.is_object()) {
     if (const Json& ended = at(container, {"state", "terminated"}); ended.is_object()) {
       Json result = Json::parse(string_at(ended, {"message"}), nullptr, false);
-      return result.is_object() ? result : problem(ended);
+      if (!result.is_object()) return problem(ended);
+      return task_of(pod) == plan::Task::kRestore ? with_fields_for_flags(std::move(result)) : result;
     }
     const Json& waiting = at(container, {"state", "waiting"});
     if (!string_at(waiting, {"message"}).empty()) return problem(waiting);

@@ -230,21 +230,28 @@ static void map_fields(Fields& f, plan::Move& move) {
   f.field("nodes", move.nodes, Emit::kAlways);
 }
 
-static void map_fields(Fields& f, plan::StoreCheck& c) {
-  f.field("pending", c.pending);
-  f.field("byRestore", c.by_restore);
-  f.field("attempts", c.attempts);
-  f.field("error", c.error);
-  f.field("generation", c.generation);
-  f.time("retryTime", c.retry_ms);
-  f.field("found", c.found);
-  f.hex_id("lostClusterID", c.lost_cluster.value);
-  f.field("lost", c.lost);
-  f.field("missing", c.missing);
-  f.field("ahead", c.ahead);
-  f.field("storeID", c.store_id);
-  f.field("unusedVolume", c.unused_volume);
-  f.field("unusedBackup", c.unused_backup);
+struct StoreCheck {
+  plan::StoreSearch search;
+  plan::Candidates candidates;
+  bool operator==(const StoreCheck&) const = default;
+};
+
+static void map_fields(Fields& f, StoreCheck& c) {
+  using enum plan::Candidate;
+  f.field("pending", c.search.pending);
+  f.field("byRestore", c.search.by_restore);
+  f.field("attempts", c.search.attempts);
+  f.field("error", c.search.error);
+  f.field("generation", c.search.generation);
+  f.time("retryTime", c.search.retry_ms);
+  f.field("storeID", c.search.store_id);
+  f.hex_id("lostClusterID", c.search.lost_cluster.value);
+  f.field("found", c.candidates[kEarlier]);
+  f.field("lost", c.candidates[kLost]);
+  f.field("missing", c.candidates[kMissing]);
+  f.field("ahead", c.candidates[kAhead]);
+  f.field("unusedVolume", c.candidates[kVolume].location);
+  f.field("unusedBackup", c.candidates[kBackup].location);
 }
 
 static void map_fields(Fields& f, plan::Journal& j) {
@@ -271,7 +278,10 @@ static void map_fields(Fields& f, plan::Journal& j) {
   f.field("seeded", j.seeded);
   f.field("reseededBy", j.reseeded_by);
   f.field("ancestry", j.ancestry);
-  f.field("storeCheck", j.store_check);
+  StoreCheck check{j.store_search, j.candidates};
+  f.field("storeCheck", check);
+  j.store_search = check.search;
+  j.candidates = check.candidates;
   f.field("envSecrets", j.env_secrets);
   f.field("envSecretChanges", j.env_secret_changes);
   f.field("finalBackupOutdated", j.final_backup_outdated);

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <future>
 
+#include "base/timeline/messages.h"
 #include "operator/member/channel.h"
 #include "proto/rpc.pb.h"
 
@@ -99,19 +100,15 @@ plan::ReplicationState replication_state(const fairleadpb::ReplicationStatus& st
                                .revision = status.revision(),
                                .lag_revisions = status.lag_revisions(),
                                .lag_ms = status.lag_ms(),
+                               .ancestry = ancestry_from_status(status),
                                .records_ancestry = !status.ancestry().empty(),
                                .lacks_copy = status.seeding() && status.complete_revision() == 0,
                                .gated = status.gated(),
                                .any_gated = status.gated(),
                                .instance = status.instance(),
-                               .epoch = status.epoch()};
-  for (const fairleadpb::Branch& branch : status.ancestry())
-    state.ancestry.push_back({branch.id(), static_cast<plan::Origin>(branch.origin()), branch.branch_revision()});
+                               .epoch = status.epoch(),
+                               .has_v2_writes = status.has_v2_writes()};
   for (const fairleadpb::Timeline& timeline : status.timelines()) {
-    const plan::Origin promotion = timeline.forced() ? plan::Origin::kForcedPromotion : plan::Origin::kSwitchover;
-    if (!state.records_ancestry)
-      state.ancestry.push_back(
-          {timeline.id(), state.timelines.empty() ? plan::Origin::kUnknown : promotion, timeline.branch_revision()});
     state.timelines.push_back(timeline.id());
     state.forced = timeline.forced();
   }

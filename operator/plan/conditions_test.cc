@@ -71,7 +71,7 @@ TEST_F(Conditions, AWriteAfterTheFinalBackupKeepsTheVolumes) {
 }
 
 TEST_F(Conditions, AdoptedVolumesThatAreBehindTheirBackupsAreReported) {
-  o_.cluster.has_store = o_.cluster.journal.store_check.pending = true;
+  o_.cluster.has_store = o_.cluster.journal.store_search.pending = true;
   o_.cluster.journal.founding_uid = "founder";
   o_.replication = {.role = Role::kPrimary, .revision = 2, .ancestry = {{1}}};
   o_.replication.records_ancestry = true;
@@ -341,15 +341,38 @@ TEST_F(Pairs, ARecoveredClusterServesOnlyIfItsSourceHasNoMore) {
   EXPECT_EQ(condition("Stalled"), "True/SourceIsPrimary");
   o_.source.state.role = Role::kStandby;
   EXPECT_EQ(condition("Stalled"), "True/SourceIsStandby");
+  o_.replication.ancestry.add({3, Origin::kQuorumRecovery, 1000});
+  EXPECT_EQ(condition("Stalled"), "True/SourceIsStandby");
   o_.source.state.revision = 8;
   EXPECT_EQ(action(), "SourceChecked");
 }
 
+TEST_F(Pairs, TestDataStaysTestDataAfterAQuorumRecovery) {
+  o_.source.state.ancestry = {{1, Origin::kCreated}, {2, Origin::kDrill, 9}, {3, Origin::kQuorumRecovery, 12}};
+  EXPECT_EQ(condition("Replicating"), "False/SourceIsDrill");
+  EXPECT_EQ(condition("PairHealthy"), "False/NoPrimary");
+}
+
+TEST_F(Pairs, TheStandbyOfASourceThatStartedOverIsToldThatItMayHaveTheOnlyCopy) {
+  o_.source.state.timelines = {7};
+  o_.source.state.ancestry = {{7, Origin::kCreated}};
+  const auto advises = [](const Condition& c) {
+    return c.reason == "Diverged" && c.message.find("only copy") != c.message.npos;
+  };
+  EXPECT_TRUE(std::ranges::any_of(decide().report.conditions, advises));
+}
+
+TEST_F(Pairs, AClusterWithOnlyV2KeysIsNotMadeAStandby) {
+  o_.cluster.journal.gate = Gate::kUntilChecked;
+  o_.replication = {.role = Role::kPrimary, .revision = 1, .ancestry = {{5}}, .has_v2_writes = true};
+  EXPECT_EQ(condition("Stalled"), "True/SourceIsPrimary");
+}
+
 TEST_F(Pairs, WritesThatOnlyTheStoreHasAreReported) {
   o_.cluster.journal.seeded = o_.replication.records_ancestry = true;
-  o_.replication.ancestry.push_back({2, Origin::kForcedPromotion, 3});
+  o_.replication.ancestry.add({2, Origin::kForcedPromotion, 3});
   const auto with_backup = [&](uint64_t timeline, int64_t revision) {
-    Snapshot& found = o_.cluster.journal.store_check.found;
+    Snapshot& found = o_.cluster.journal.candidates[Candidate::kEarlier];
     found.cluster_uid = "earlier";
     found.timeline = timeline;
     found.revision = revision;

@@ -5,7 +5,6 @@
 #include <sstream>
 
 #include "operator/plan/discovery_url.h"
-#include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
@@ -299,11 +298,11 @@ void certificates_line(Words& w, Observed* o) {
 
 void registry_line(Words& w, Observed* o) {
   if (w.take("refused")) {
-    o->registry = {false, std::string(kDiscoveryAccessDenied) + "HTTP status 401", 0};
+    o->registry = {false, "HTTP status 401", 0, true};
     return;
   }
   if (w.take("full")) {
-    o->registry = {false, kOthersRegistered, 0};
+    o->registry = {.error = kOthersRegistered, .full = true};
     return;
   }
   if (!w.take("cluster")) {

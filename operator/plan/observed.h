@@ -16,6 +16,7 @@
 #include "operator/plan/certificates.h"
 #include "operator/plan/replication.h"
 #include "operator/plan/snapshots.h"
+#include "operator/plan/store_search.h"
 
 namespace fairlead::plan {
 
@@ -148,29 +149,6 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// The search of the backup store for backups of earlier clusters with this name.
-struct StoreCheck {
-  bool pending = false;     // It is false for clusters that an earlier release has created.
-  bool by_restore = false;  // The image cannot report a listing.
-  int attempts = 0;
-  // These describe the last attempt if it has failed.
-  std::string error;
-  int64_t generation = 0;
-  TimeMs retry_ms = 0;
-  std::string store_id;  // of the store that was read
-  Snapshot found;  // the newest data of an earlier cluster; its cluster_uid is empty if there is none
-  // The search is repeated when a cluster of a pair has lost all data, to compare its own backups with the source's copy.
-  ClusterId lost_cluster;
-  Snapshot lost;  // the newest data of that cluster
-  // A backup with writes that the source lacked. Later backups name it, so that a recreated cluster still reports it.
-  Snapshot missing;
-  Snapshot ahead;  // a backup with writes that the adopted volumes lacked
-  std::string unused_volume;  // the claim of an earlier cluster's last member, which a bootstrap restore passed over
-  std::string unused_backup;  // a FairleadBackup that is newer than the data of the bootstrap restore
-
-  bool operator==(const StoreCheck&) const = default;
-};
-
 inline constexpr size_t kRestoreIdsMax = 256;
 inline constexpr const char* kNoCredentialYet = "none";  // no resourceVersion
 
@@ -205,7 +183,8 @@ struct Journal {
   bool seeded = false;      // The data comes from the source.
   std::string reseeded_by;  // UID of the FairleadOperation
   std::string ancestry;     // of the data, as `fairleadctl snapshot restore --ancestry` takes it
-  StoreCheck store_check;
+  StoreSearch store_search;
+  Candidates candidates;
   std::string env_secrets;      // a hash of the Secrets that spec.pods.env refers to
   int env_secret_changes = 0;   // Each change of that hash starts a rolling update.
   bool final_backup_outdated = false;  // The data has changed since the backup that precedes the cluster's deletion.
@@ -406,6 +385,8 @@ struct Registry {
   bool answered = false;
   std::string error;  // when !answered
   int size = 0;       // members that it waits for; 0: nobody has told it
+  bool denied = false;  // It has refused access to the token, so retrying does not help.
+  bool full = false;    // Members of another cluster have registered.
 };
 
 // Answer of one member to Status, or since when there is none (rule 14: unknown is not healthy).

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/timeline/relation.h"
 #include "operator/plan/snapshots.h"
 
 namespace fairlead::plan {
@@ -13,24 +14,6 @@ enum class Role : uint8_t { kUnknown, kPrimary, kStandby, kDemoted };
 
 // An idle archive gets a file only once a minute, so a standby that follows one can lag that much.
 inline constexpr TimeMs kReplicationLagMaxMs = 90'000;
-
-// Why a timeline began, in the order of fairleadpb.Branch.Origin.
-enum class Origin : uint8_t {
-  kUnknown,
-  kCreated,
-  kRestore,
-  kSwitchover,
-  kForcedPromotion,
-  kDrill,
-  kQuorumRecovery,
-  kImport
-};
-
-struct Branch {  // a timeline in a cluster's ancestry
-  uint64_t id = 0;
-  Origin origin = Origin::kUnknown;
-  int64_t branch_revision = 0;  // the last revision that it took from its parent
-};
 
 // The members store the role with their data. The spec never changes it, except to make an empty cluster a standby.
 struct ReplicationState {
@@ -43,16 +26,18 @@ struct ReplicationState {
   int64_t lag_revisions = 0;
   TimeMs lag_ms = 0;
   // Unlike `timelines`, this reaches back across restores. Below feature level 8 it only repeats `timelines`.
-  std::vector<Branch> ancestry = {};
+  Ancestry ancestry = {};
   bool records_ancestry = false;  // The cluster is at feature level 8.
   bool lacks_copy = false;        // It is a standby that has never had a complete copy.
   // Whether the gate is closed on the member that reported this, and on any member that responded.
   bool gated = false, any_gated = false;
   uint64_t instance = 0, epoch = 0;
+  bool has_v2_writes = false;
 
   uint64_t timeline() const { return timelines.empty() ? 0 : timelines.back(); }
-  uint64_t current_branch() const { return ancestry.empty() ? 0 : ancestry.back().id; }
-  bool is_drill() const { return !ancestry.empty() && ancestry.back().origin == Origin::kDrill; }
+  bool has_keys() const { return revision > 1 || has_v2_writes; }
+  bool is_test_data() const { return ancestry.is_test_data(); }
+  DataPosition position() const { return {ancestry, revision}; }
 };
 
 // Of the certificates in spec.replication.source.tlsSecret, the one that expires first.

@@ -66,20 +66,20 @@ void begin_members(Round& r, Journal journal, const std::string& text);
 // Does the same for a cluster that has no source to follow, or whose source is an archive.
 void begin_empty(Round& r, Journal journal, const std::string& text);
 
-// pair.cc: the role of a cluster that has a source
+// role.cc: the role of a cluster that has a source
 // For a cluster without members. If it returns false, it has recorded a Block or made the cluster a standby.
 bool may_start_with_own_data(Round& r);
 void begin_following(Journal& journal);
+void wait_for_pair(Round& r, const Block& b);                    // Records the Block, and asks the source again soon.
 void close_gate_for_own_data(const Observed& o, Journal& next);  // for a restore or a quorum recovery
 void check_source(Round& r);                                     // Opens the gate, or demotes the cluster.
-void repair_pair_after_total_loss(Round& r);
 
 // reseed.cc
 void reseed(Round& r);
 void begin_reseed(Round& r, const Request* request);  // Without a request, the cluster has lost all its data.
 void end_reseed(Round& r);
 
-// store_check.cc
+// store_search.cc
 void check_store(Round& r);
 void add_restore_ids(Journal& journal, const std::vector<std::string>& ids);
 
@@ -89,10 +89,7 @@ Journal adopted_journal(const Round& r, const std::string& original_uid, std::ve
 void adopt_orphans(Round& r);     // Takes ownership of objects left by a deletion with --cascade=orphan.
 void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confirms the adopted members.
 
-// earlier_data.cc: restarting the members of an earlier cluster on their retained volumes
-bool resume_on_volumes(Round& r);  // true if volumes of an earlier cluster exist
-// Returns whether an earlier cluster began with the restore in this spec.bootstrap, and has left volumes.
-bool volumes_continue_bootstrap(const Observed& o);
+// candidates.cc
 // Returns whether the first restore must check that the store has no later backups of a cluster that began with it.
 bool may_repeat_bootstrap(const Cluster& cluster);
 
@@ -175,13 +172,20 @@ void add_former_member(Journal& journal, FormerMember member);  // Records a rem
 // restore.cc
 void restore(Round& r);              // Advances the active FairleadRestore by one step.
 void end_restore(Round& r);          // Clears the finished restore from the journal.
-void record_revision(Round& r);      // Records the current revision, so that a later restore can exceed it.
-void record_ancestry(Round& r);      // Records the line of timelines, which an automatic restore follows.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
 void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except = nullptr);
 
+// restore_phases.cc
+RestoreReport advance_restore(Round& r, const RestoreRequest& request);
+
+// positions.cc
+int64_t highest_revision(const Round& r);  // that clients may have seen
+void record_revision(Round& r);            // Records the current revision, so that a later restore can exceed it.
+void record_ancestry(Round& r);            // Records the line of timelines, which an automatic restore follows.
+
 // automatic_restore.cc
+void repair_pair_after_total_loss(Round& r);
 bool reconcile_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
 void await_first_restore(Round& r);          // Runs the restore that creates a new cluster's first member.
 

@@ -41,7 +41,7 @@ struct Snapshot {
   bool operator==(const Snapshot&) const = default;
 };
 
-// A drill is a test restore into a temporary directory. kReplicate, kFence and kArchive run in long-lived pods (agents.cc).
+// kDrill is a restore test, which restores into a temporary directory. kReplicate, kFence and kArchive run in long-lived pods (agents.cc).
 enum class Task { kSave, kDrill, kDelete, kRestore, kChangeRole, kReplicate, kFence, kArchive, kList };
 inline constexpr std::array kTaskNames = {"save",      "drill", "delete",  "restore", "change-role",
                                           "replicate", "fence", "archive", "list"};
@@ -59,12 +59,13 @@ struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   int64_t data_bytes = 0;     // size of the restored data, as counted for the quota
   bool auth_enabled = false;  // The restored data has authentication enabled.
   bool has_v2 = false;        // The snapshot has v2 API writes, which do not raise the revision.
-  bool no_data = false;       // The Job searched the backup store and found no backup with v3 keys.
+  bool has_users = false;     // It has more users than root, which do not raise it either.
+  bool no_data = false;       // The Job searched the backup store and found no backup with data.
   // These are the result of Task::kList.
   bool listed = false;
   std::vector<Snapshot> histories = {};  // the latest point of each cluster that has data in the store, newest first
   std::vector<std::string> restore_ids = {};
-  Snapshot missing = {};  // StoreCheck::missing of the cluster that has saved the newest backup
+  Snapshot missing = {};  // Candidate::kMissing of the cluster that has saved the newest backup
 };
 
 // A FairleadRestore.

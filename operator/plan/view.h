@@ -129,16 +129,18 @@ SharedDomain shared_domain(const Observed& o);
 int crowding(const Observed& o, const JournalMember& m);  // higher where more members share its node, then its zone
 const Node* find_node(const Observed& o, const std::string& name);
 
-// store_check.cc
+// store_search.cc
 bool store_is_unchecked(const Cluster& cluster);
 std::string store_error(const Observed& o);  // why that is so, if the store cannot be read
 bool continues_earlier_data(const Cluster& cluster);  // or may do so, by its spec
 
-// earlier_data.cc: whether volumes or backups show that a cluster with this name has existed
+// candidates.cc
+std::vector<const Volume*> earlier_volumes(const Observed& o);
+// Returns whether volumes or backups show that a cluster with this name has existed
 Truth had_earlier_data(const Observed& o);
 // Returns a backup with writes that the cluster did not get when it copied its source, or null.
 const Snapshot* backup_with_missing_writes(const Observed& o);
-Condition earlier_data_condition(const Observed& o);  // earlier_data.cc
+Condition earlier_data_condition(const Observed& o);  // left_behind.cc
 Condition protection_condition(const Observed& o);    // volumes.cc
 Condition space_condition(const Observed& o);         // storage.cc
 bool has_size(const Volume& volume, int64_t bytes);

@@ -79,6 +79,7 @@ std::vector<Scenario> pair_scenarios() {
   const Step promote_source = [](TestWorld& w) { w.replication.promote_source(Promotion::kForcePromote); };
   const Step drill_source = [](TestWorld& w) { w.replication.promote_source(Promotion::kDrill); };
   const Step restore_source = [](TestWorld& w) { w.replication.restore_source(); };
+  const Step recover_source = [](TestWorld& w) { w.replication.recover_source(); };
   const Step lose_source = [](TestWorld& w) { w.replication.source_is_up = false; };
   const Step promote_unseen = [=](TestWorld& w) { promote_source(w), lose_source(w); };
   const Step source_returns = [](TestWorld& w) { w.replication.source_is_up = true; };
@@ -147,6 +148,9 @@ std::vector<Scenario> pair_scenarios() {
        one + saved + " restore=none stored=1 PairHealthy=Unknown/SourceUnchecked" + led, 7},
       {"pair primary loses all data", 1, in_order({lead_pair, save, repair, lost_and_promoted}),
        one + saved + " stored=1" + standby + "2", 61},
+      {"pair primary loses all data beside a recovered drill", 1,
+       in_order({lead_pair, save, repair, drill_source, recover_source, lose_all_volumes}),
+       one + saved + saved + restored + " stored=2 PairHealthy=False/NoStandby", 97},
       {"pair primary loses more than its standby has", 1,
        in_order({lead_pair, save_newer_writes, repair, lose_all_volumes, promote_despite_advice}),
        one + saved + " stored=1 source_lacks_data" + standby + "2", 61},

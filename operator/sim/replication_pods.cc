@@ -25,13 +25,12 @@ plan::ReplicationState reported_state(const ReplicationPods::Site& site) {
                                .seeding = role.standby.seeding,
                                .switchover = role.switchover != 0,
                                .revision = site.revision,
+                               .ancestry = site.ancestry,
                                .records_ancestry = !site.ancestry.empty(),
                                .lacks_copy = !role.has_complete_copy(),
                                .instance = role.instance,
                                .epoch = role.epoch};
   for (const state::Timeline& timeline : role.timelines) state.timelines.push_back(timeline.id);
-  for (const state::Branch& branch : site.ancestry)
-    state.ancestry.push_back({branch.id, static_cast<plan::Origin>(branch.origin), branch.branch_revision});
   return state;
 }
 
@@ -58,6 +57,7 @@ bool ReplicationPods::apply(Site& site, state::RoleChange change) {
   const Result<state::Replication> next = state::after_change(site.role, change, site.revision, site.revision == 1);
   if (!next.is_ok()) return false;
   site.role = *next;
+  site.has_test_data |= change.action == RoleAction::kDrill;
   state::update_ancestry(site.ancestry, change, site.role.timelines, site.revision);
   return true;
 }
@@ -69,9 +69,9 @@ bool ReplicationPods::follow(const Site& from, Site& to) {
 void ReplicationPods::replicate() {
   const bool attached = !own.role.primary();
   if (!source_is_up || source.role.role == state::ClusterRole::kStandby) return;
-  if (source.role.timelines.empty()) apply(source, {.id = source.ancestry.back().id});
+  if (source.role.timelines.empty()) apply(source, {.id = source.ancestry.own().id});
   if (!follow(source, own)) return;
-  if (source.is_drill()) violations = "rule ReseedOnRequest: copies the data of a drill; ";
+  if (source.has_test_data) violations = "rule ReseedOnRequest: copies the data of a drill; ";
   if (!attached) return;
   own.role.standby.seeding = false;
   own.role.standby.consistent = true;
@@ -116,7 +116,7 @@ void ReplicationPods::change_role(const Json& pod) {
 }
 
 void ReplicationPods::seed_source() {
-  if (own.role.timelines.empty()) apply(own, {.id = own.ancestry.back().id});
+  if (own.role.timelines.empty()) apply(own, {.id = own.ancestry.own().id});
   if (source.role.primary()) source = {{.instance = 1, .timelines = {}, .standby = {}}, {}, 1};
   CHECK(follow(own, source), "the source cannot follow");
   source.role.standby.seeding = false;
@@ -135,7 +135,13 @@ void ReplicationPods::promote_source(RoleAction action) {
 
 void ReplicationPods::restore_source() {
   source.role = {};
-  source.ancestry.push_back({++last_origin_id_, state::Origin::kRestore, 2});
+  source.ancestry.add({++last_origin_id_, Origin::kRestore, 2});
+  source.has_test_data = false;
+}
+
+void ReplicationPods::recover_source() {
+  source.role = {};
+  source.ancestry.add({++last_origin_id_, Origin::kQuorumRecovery, source.revision});
 }
 
 // New members have the data that the operator's journal says they began with.
@@ -149,17 +155,18 @@ void ReplicationPods::load_own_data() {
   own = {};
   const std::string operation = kube::string_at(status, {"intent", "operation", "kind"});
   const Json& restored = kube::at(status, {"intent", "lastRestore", "snapshot"});
-  state::Branch branch{++last_origin_id_, state::Origin::kCreated};
+  Branch branch{++last_origin_id_, Origin::kCreated};
   if (operation == "RecoverQuorum") {
     own.ancestry = previous.ancestry;
-    branch = {branch.id, state::Origin::kQuorumRecovery, previous.revision};
+    own.has_test_data = previous.has_test_data;
+    branch = {branch.id, Origin::kQuorumRecovery, previous.revision};
   } else if (operation == "Restore") {
     if (const uint64_t parent = parse_integer<uint64_t>(kube::string_at(restored, {"timeline"}), 16).value_or(0))
       own.ancestry = {{parent}};
-    branch = {branch.id, state::Origin::kRestore, kube::int_at(restored, {"revision"})};
+    branch = {branch.id, Origin::kRestore, kube::int_at(restored, {"revision"})};
   }
-  own.ancestry.push_back(branch);
-  own.revision = branch.origin == state::Origin::kCreated ? 1 : kWrittenRevision;
+  own.ancestry.add(branch);
+  own.revision = branch.origin == Origin::kCreated ? 1 : kWrittenRevision;
 }
 
 bool ReplicationPods::accepts_writes() const {
@@ -178,8 +185,8 @@ void ReplicationPods::check_primaries() {
   if (clients_write) own.revision = std::max(own.revision, kWrittenRevision);
   const bool promoted_by_force = !own.role.timelines.empty() && own.role.timelines.back().forced;
   const bool takes_part = clients_write || !own.role.timelines.empty();
-  if (takes_part && source.role.primary() && source.revision > 1 && !promoted_by_force && !own.is_drill() &&
-      !source.is_drill() && !expects_two_primaries)
+  if (takes_part && source.role.primary() && source.revision > 1 && !promoted_by_force && !own.has_test_data &&
+      !source.has_test_data && !expects_two_primaries)
     violations = "rule AskSourceFirst: both clusters accept writes; ";
 }
 

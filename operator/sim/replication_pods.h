@@ -16,10 +16,10 @@ class ReplicationPods {
   // What the members of one cluster store about its role.
   struct Site {
     state::Replication role;
-    state::Ancestry ancestry;
+    Ancestry ancestry;
     int64_t revision = 1;
-
-    bool is_drill() const { return !ancestry.empty() && ancestry.back().origin == state::Origin::kDrill; }
+    bool has_test_data =
+        false;  // This follows from what the scenario did, so that the checks share no code with the planner.
   };
 
   ReplicationPods(Server& server, RaftMembers& members);
@@ -32,8 +32,9 @@ class ReplicationPods {
   void seed_source();  // The source becomes a standby of the test cluster.
   void promote_source(state::RoleChange::Action action);
   void restore_source();
+  void recover_source();  // from a lost quorum
 
-  Site own, source{{.instance = 1, .timelines = {{0xa}}, .standby = {}}, {{0xa, state::Origin::kCreated}}, 50};
+  Site own, source{{.instance = 1, .timelines = {{0xa}}, .standby = {}}, {{0xa, Origin::kCreated}}, 50};
   bool source_is_up = true;
   bool clients_write = false;          // Clients write to the test cluster whenever it accepts that.
   bool expects_two_primaries = false;  // The user has confirmed a role that the source contradicts.

@@ -94,7 +94,7 @@ Json SnapshotJobs::save(const Json& pod) {
     const std::string url = *flag(pod, "--to") + "/" + name + "/" + std::to_string(server_.resource_version()) + "-r" +
                             std::to_string(contents->revision);
     return manifest(url, stored[url] = {*contents, name, server_.time_ms(), damages_saves, 0,
-                                        members_.replication.current_branch(), flag(pod, "--note").value_or("")});
+                                        members_.replication.ancestry.timeline(), flag(pod, "--note").value_or("")});
   }
   return failure("ClusterUnavailable");
 }

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "base/time.h"
+#include "proto/rpc.pb.h"
 #include "server/api/audit_fields.h"
 #include "server/mvcc/errors.h"
 #include "server/net/websocket.h"
@@ -172,6 +173,12 @@ void CallAudit::on_end(net::ServerCall& call, const net::Router::Route& route, c
   for (const Bytes& part : reply) response_bytes += part.size();
   line_.number("request_bytes", static_cast<int64_t>(request.size()));
   if (route.kind == net::MethodKind::kUnary) line_.number("response_bytes", static_cast<int64_t>(response_bytes));
+  // Failed logins for one account must not hide those for another. Made-up names count as one, or they could flood the log.
+  if (etcdserverpb::AuthenticateRequest login;
+      operation == "Auth/Authenticate" && !status.is_ok() &&
+      login.ParseFromArray(request.view().data(), static_cast<int>(request.size())) &&
+      node_.state().auth().users().contains(login.name()))
+    return finish_line(outcome, login.name(), call.peer_address(), operation, static_cast<int>(status.code()));
   finish_line(outcome, note.user, call.peer_address(), operation, static_cast<int>(status.code()));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "base/timeline/messages.h"
 #include "proto/replication.pb.h"
 #include "server/api/proto_util.h"
 
@@ -22,21 +23,16 @@ fairleadpb::ReplicationStatus replication_status(node::Node& node, const net::Se
     added.set_branch_revision(timeline.branch_revision);
     added.set_forced(timeline.forced);
   }
-  for (const state::Branch& branch : state.provenance().ancestry) {
-    if (state.provenance().timeline() == 0) break;
-    fairleadpb::Branch& added = *out.add_ancestry();
-    added.set_id(branch.id);
-    added.set_origin(static_cast<fairleadpb::Branch::Origin>(branch.origin));
-    added.set_branch_revision(branch.branch_revision);
-    added.set_start_revision(branch.start_revision);
-    added.set_began_ms(branch.began_ms);
-  }
+  if (state.provenance().timeline() != 0) add_branch_messages(state.provenance().ancestry, *out.mutable_ancestry());
   out.set_switchover(r.switchover);
   out.set_target(r.target);
   out.set_verified(r.verified);
   out.set_revision(state.keyspace().revision());
   out.set_compact_revision(state.keyspace().compact_revision());
   out.set_applied_index(state.applied().value);
+  out.set_keys(state.keyspace().stats().keys);
+  out.set_has_v2_writes(state.has_v2_writes());
+  out.set_users(state.auth().users().size());
   out.set_auth_enabled(state.auth().enabled());
   out.set_auth_revision(state.auth().revision());
   out.set_replicator(r.standby.replicator);
@@ -129,7 +125,7 @@ Status serve_role_change(const Service& service, const net::CallRef& call, const
   RETURN_IF_ERROR(node.roles().check_feature_level());
   if (!fairleadpb::ChangeRoleRequest::Action_IsValid(in.action())) return invalid_argument("unknown action");
   if (std::cmp_greater(in.timelines_size(), state::kTimelinesMax) ||
-      std::cmp_greater(in.ancestry_size(), state::kAncestryMax))
+      std::cmp_greater(in.ancestry_size(), Ancestry::kBranchesMax))
     return invalid_argument("too many timelines");
   if (in.action() == fairleadpb::ChangeRoleRequest::DRILL && node.state().feature_level() < state::kLevelAncestry)
     return failed_precondition("a drill needs feature level 8: upgrade and start all members of the standby");
@@ -142,9 +138,7 @@ Status serve_role_change(const Service& service, const net::CallRef& call, const
                            in.election_timeout_ms()};
   for (const fairleadpb::Timeline& t : in.timelines())
     change.timelines.push_back({t.id(), t.branch_revision(), t.forced()});
-  for (const fairleadpb::Branch& b : in.ancestry())
-    change.ancestry.push_back(
-        {b.id(), static_cast<state::Origin>(b.origin()), b.branch_revision(), b.start_revision(), b.began_ms()});
+  change.ancestry = ancestry_from_messages(in.ancestry());
   if (std::ranges::count(change.timelines, 0, &state::Timeline::id) > 0)
     return invalid_argument("a timeline must have an ID");
   RETURN_IF_ERROR(node.state().replication_after(change).status());
@@ -199,11 +193,17 @@ void add_replication_metrics(telemetry::Page& page, const node::Node& node) {
   page.gauge("fairlead_replication_info",
              "Always 1. The labels have the cluster's role (primary, standby or demoted) and timeline.", 1,
              {{"role", std::string(state::role_name(r.role))}, {"timeline", hex(r.timeline())}});
-  const state::Ancestry& ancestry = node.state().provenance().ancestry;
-  if (state::timeline_of(ancestry) != 0)
-    page.gauge(
-        "fairlead_timeline_info", "Always 1. The labels have the timeline of the cluster's data and its origin.", 1,
-        {{"timeline", hex(ancestry.back().id)}, {"origin", std::string(state::origin_name(ancestry.back().origin))}});
+  page.gauge("fairlead_replication_gated",
+             "1 if --fairlead-start-as-standby or the gate file keeps this member from serving as a primary.",
+             node.check_gate().is_ok() ? 0 : 1);
+  const Ancestry& ancestry = node.state().provenance().ancestry;
+  page.gauge("fairlead_timeline_test_data",
+             "1 if the cluster's data comes from a drill or from a restore with --test-copy.",
+             ancestry.is_test_data() ? 1 : 0);
+  if (ancestry.timeline() != 0)
+    page.gauge("fairlead_timeline_info", "Always 1. The labels have the timeline of the cluster's data and its origin.",
+               1,
+               {{"timeline", hex(ancestry.timeline())}, {"origin", std::string(origin_name(ancestry.own().origin))}});
   for (const auto& [name, seen_ms] : node.timelines().recent_readers()) {
     page.gauge("fairlead_replication_reader_last_seen_timestamp_seconds",
                "When a standby or an archiver last read from this primary. It is updated every 20 s.",

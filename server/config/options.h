@@ -147,6 +147,7 @@ struct Options {
   bool fairlead_accept_old_data = false;
   std::string fairlead_termination_log;
   std::string fairlead_primary_gate_file;
+  bool fairlead_start_as_standby = false;
   std::string fairlead_root_password_file;
   std::string fairlead_limits_file;
   std::string fairlead_audit_log;

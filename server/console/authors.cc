@@ -14,13 +14,6 @@ namespace {
 using fairleadpb::AuthorsRequest;
 using fairleadpb::AuthorsResponse;
 
-// Returns the timeline on which the revision was written.
-uint64_t timeline_at(const state::Ancestry& ancestry, int64_t revision) {
-  for (size_t i = ancestry.size(); i-- > 0;)
-    if (i == 0 || revision > ancestry[i].branch_revision) return ancestry[i].id;
-  return 0;
-}
-
 // Merges the members' responses.
 struct Query {
   AuthorsRequest request;
@@ -55,10 +48,10 @@ struct Query {
   }
 };
 
-audit::AuthorSearch search_for(const AuthorsRequest& request, state::Ancestry ancestry) {
+audit::AuthorSearch search_for(const AuthorsRequest& request, Ancestry ancestry) {
   if (!request.key().empty())
     return {[ancestry = std::move(ancestry), before = request.before()](int64_t revision) {
-              return revision < before ? std::optional(timeline_at(ancestry, revision)) : std::nullopt;
+              return revision < before ? std::optional(ancestry.writer_of(revision)) : std::nullopt;
             },
             kAuthorsMax, request.key()};
   std::map<int64_t, uint64_t> wanted;
@@ -100,7 +93,7 @@ Status AuthorsService::ask_members(const net::CallRef& call, const Bytes& in) {
   }
   request.clear_timelines();
   for (const int64_t revision : request.revisions())
-    request.add_timelines(timeline_at(node_.state().provenance().ancestry, revision));
+    request.add_timelines(node_.state().provenance().ancestry.writer_of(revision));
   query->is_admin = access_.require_admin(call).is_ok();
 
   ask_all_members<AuthorsResponse>(

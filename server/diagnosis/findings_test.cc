@@ -336,6 +336,7 @@ TEST(Findings, AMemberIsHealthyOnlyIfItsReadsAndWritesWork) {
   s.members[1].status.add_errors("writes are stalled");
   EXPECT_EQ(s.members[1].health(), "failing");
   s.members[2].read_error = "the user's rate limit is exceeded";
+  s.members[2].read_throttled = true;
   EXPECT_EQ(s.members[2].health(), "unknown");
   EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn reads m3", "fail writes m2"}));
 }

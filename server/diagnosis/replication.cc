@@ -1,5 +1,7 @@
 #include "server/diagnosis/replication.h"
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "base/time.h"
 #include "base/units.h"
@@ -7,7 +9,7 @@
 namespace fairlead::diagnosis {
 
 std::string ReplicationView::text() const {
-  std::string out = role + (seeding ? " (seeding)" : drill ? " (drill)" : "") + ", timeline " + timeline;
+  std::string out = role + (seeding ? " (seeding)" : test_data ? " (test data)" : "") + ", timeline " + timeline;
   if (role == "standby")
     out += ", lag " + format_count(lag_revisions, "revision") + " and " + milliseconds(lag_seconds);
   return out;
@@ -46,17 +48,25 @@ std::optional<ReplicationView> replication_of(const Survey& survey) {
   const Metrics& metrics = *newest->metrics;
   Metrics::Labels labels = metrics.all("fairlead_replication_info").front().labels;
   if (labels["timeline"] == "0") return std::nullopt;
-  auto origins = metrics.all("fairlead_timeline_info");
+  auto origins = metrics.all("fairlead_timeline_info");  // 0.3.0 reports only the origin.
   return ReplicationView{labels["role"],
                          labels["timeline"],
                          metrics.value("fairlead_replication_seeding") > 0,
                          static_cast<int64_t>(metrics.value("fairlead_replication_lag_revisions")),
                          metrics.value("fairlead_replication_lag_seconds"),
-                         !origins.empty() && origins.front().labels["origin"] == "drill"};
+                         metrics.value("fairlead_timeline_test_data") > 0 ||
+                             (!origins.empty() && origins.front().labels["origin"] == "drill")};
 }
 
 void check_replication(const Survey& survey, Findings& out) {
   constexpr double kLagWarnSeconds = 90;  // An idle archive advances once a minute.
+  const auto is_gated = [](const MemberView& v) {
+    return v.metrics && v.metrics->value("fairlead_replication_gated") > 0;
+  };
+  if (std::ranges::any_of(survey.members, is_gated))
+    out.push_back({"replication", Level::kWarn, "", "the cluster rejects clients, because it waits for its role",
+                   "run 'replicate' to make it a standby. If it is to be the primary, restore its data, remove "
+                   "--fairlead-start-as-standby, or open its gate file"});
   const std::optional<ReplicationView> view = replication_of(survey);
   if (!view) return;
   std::string advice;
@@ -66,10 +76,10 @@ void check_replication(const Survey& survey, Findings& out) {
         "forced promotion needs empty data directories";
   else if (view->seeding)
     advice = "it serves no reads until 'replicate' has finished the copy";
-  else if (view->drill && view->role == "primary")
+  else if (view->test_data && view->role == "primary")
     advice =
-        "its source has no standby: after the drill, start this cluster with empty data directories, and run "
-        "'replicate'";
+        "it is a copy for a test. After a drill its source has no standby: start this cluster with empty data "
+        "directories and --fairlead-start-as-standby, and run 'replicate'";
   else if (view->lag_seconds > kLagWarnSeconds)
     advice = "check that 'replicate' is running and can reach both clusters";
   out.push_back({"replication", advice.empty() ? Level::kOk : Level::kWarn, "", view->text(), advice});

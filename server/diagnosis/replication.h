@@ -13,7 +13,7 @@ struct ReplicationView {
   bool seeding = false;
   int64_t lag_revisions = 0;
   double lag_seconds = 0;
-  bool drill = false;
+  bool test_data = false;  // of a drill or a test copy
   std::string text() const;
 };
 

@@ -51,6 +51,7 @@ struct MemberView {
   std::string error;          // why not
   pb::StatusResponse status;  // where it answers
   std::string read_error;     // of a linearizable read through it; "" where that went well
+  bool read_throttled = false;  // The caller's rate limit has caused that error.
   double round_trip_seconds = 0;  // of the fastest of some short calls
 
   std::optional<Metrics> metrics;
@@ -61,7 +62,7 @@ struct MemberView {
 
   std::string name() const;  // for people: its name, or its id, or its endpoint
   bool is_leader() const { return answers && status.leader() != 0 && status.leader() == status.header().member_id(); }
-  bool is_rate_limited() const { return read_error.find("rate limit") != std::string::npos; }
+  bool is_rate_limited() const { return read_throttled; }
   // Returns "ok", "failing", or "unknown" if the caller's rate limit has prevented the read.
   std::string health() const;
   bool fairlead() const { return metrics && metrics->has("fairlead_uptime_seconds"); }

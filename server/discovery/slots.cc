@@ -10,7 +10,7 @@
 namespace fairlead::discovery {
 namespace {
 
-constexpr std::string_view kFull = "discovery: cluster is full";
+constexpr std::string_view kFull = "DISCOVERY_CLUSTER_FULL";
 constexpr size_t kIdDigitsMin = 12;  // Derived IDs are at least this long; manually chosen ones are shorter.
 
 std::string repair(const Entry& entry, const Registry& registry) {
@@ -96,9 +96,11 @@ Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, boo
   }
   const bool listed = slot != entries.end();
   if (!listed && slots.complete())
-    return failed_precondition(std::string(kFull) +
-                               "; do not reuse discovery token; generate a new one to bootstrap a cluster. To make "
-                               "this server a member of the cluster that has formed, use `member add`");
+    return failed_precondition(
+               "discovery: cluster is full; do not reuse discovery token; generate a new one to bootstrap a cluster. "
+               "To make "
+               "this server a member of the cluster that has formed, use `member add`")
+        .with_reason(kFull);
   // No member starts while slots are free, so a lost data directory cannot have held any data.
   const bool may_have_it = claimed || (registry.overwrites() && !slots.complete());
   if (listed && (!may_have_it || slot->contents != own.contents))
@@ -111,7 +113,7 @@ Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, boo
   return listed;
 }
 
-bool is_cluster_full(const Status& status) { return status.message().starts_with(kFull); }
+bool is_cluster_full(const Status& status) { return status.reason() == kFull; }
 
 Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry) {
   PeerMap members;

@@ -248,15 +248,17 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
 // Releases before feature level 8 ignore this record, so the directory does not need that level.
 state::Provenance DirectoryWriter::provenance(const bolt::EtcdState& state) {
   state::Provenance out{.ancestry = read_ancestry(state, report_.revision_before_bump)};
-  if (out.ancestry.empty() || origin_ == state::Origin::kImport) out.ancestry = parent_;
+  if (out.ancestry.empty() || origin_ == Origin::kImport) out.ancestry = parent_;
   report_.parent_timeline = out.timeline();
-  state::add_branch(out.ancestry, {0, *origin_, report_.revision_before_bump, report_.revision});
+  out.ancestry.add({0, *origin_, report_.revision_before_bump, report_.revision});
   // Imported members continue etcd's Raft log from different indexes, so their data need not be equal.
-  out.imported = origin_ == state::Origin::kImport;
+  out.imported = origin_ == Origin::kImport;
   if (out.imported) return out;
   out.restored_revision = report_.revision_before_bump;
   for (const int64_t revision : {report_.revision_before_bump, report_.revision, report_.compact_revision})
     hash_ = mvcc::mix(hash_, static_cast<uint64_t>(revision));
+  // Members must also agree on whether they are a test copy.
+  if (origin_ == Origin::kDrill) hash_ = mvcc::mix(hash_, static_cast<uint64_t>(Origin::kDrill));
   out.restored_hash = mvcc::mix(hash_, report_.parent_timeline) | 1;
   return out;
 }

@@ -51,7 +51,7 @@ class DirectoryWriter {
   // Before write(). With any, the directory begins at the feature level kLevelKeep.
   void set_limits(LimitList limits) { limits_ = std::move(limits); }
   // Before write(). Records that the cluster's next timeline is derived from `parent`, or from the snapshot's ancestry.
-  void set_origin(state::Origin origin, state::Ancestry parent, int64_t revision_max = INT64_MAX) {
+  void set_origin(Origin origin, Ancestry parent, int64_t revision_max = INT64_MAX) {
     origin_ = origin;
     parent_ = std::move(parent);
     revision_max_ = revision_max;
@@ -90,8 +90,8 @@ class DirectoryWriter {
   Report report_;
   std::optional<StoreId> in_place_;
   OnProgress on_progress_;
-  std::optional<state::Origin> origin_;
-  state::Ancestry parent_;
+  std::optional<Origin> origin_;
+  Ancestry parent_;
   int64_t revision_max_ = INT64_MAX;
   uint64_t hash_ = 0;  // of the data that all members of a cluster must have in common
   std::set<int64_t> leases_;

@@ -19,7 +19,7 @@
 #include "server/bolt/reader.h"
 #include "server/io/io.h"
 #include "server/mvcc/record.h"
-#include "server/state/ancestry.h"
+#include "server/state/provenance.h"
 
 namespace fairlead::import {
 
@@ -61,8 +61,8 @@ struct RestoreArgs {
   int64_t min_revision = 0;  // raises a bump that would end below it
   bool reset_auth = false;   // no users, no roles, authentication off; in both APIs
   bool disarm = false;       // no alarms
-  state::Origin origin = state::Origin::kRestore;
-  state::Ancestry parent = {};  // the ancestry of the data, if the snapshot itself has none
+  Origin origin = Origin::kRestore;
+  Ancestry parent = {};  // the ancestry of the data, if the snapshot itself has none
   int64_t revision_max = INT64_MAX;  // The restore fails if the snapshot has a later revision.
   bolt::OnRead on_read;      // for progress: the file is read twice at least
 };

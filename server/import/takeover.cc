@@ -109,7 +109,7 @@ Result<TakenOver> take_over(const io::World& world, const TakeOverArgs& args) {
   ASSIGN_OR_RETURN(const std::optional<EtcdRecord> earlier, read_etcd_record(*world.disk, args.dir));
   RETURN_IF_ERROR(begin_import(*world.disk, args.dir, log));
   DirectoryWriter writer(world, args.dir, etcd.reader.get(), etcd.v2, log);
-  writer.set_origin(state::Origin::kImport, {{.id = etcd.identity.cluster.value}});  // as in an archive of etcd
+  writer.set_origin(Origin::kImport, {{.id = etcd.identity.cluster.value}});  // as in an archive of etcd
   ASSIGN_OR_RETURN(const uint64_t database_bytes, etcd.lock->size());
   const StoreId store{earlier && earlier->store != 0 ? earlier->store : world.random->next() | 1};
   writer.set_in_place(store, [&](Progress progress) {

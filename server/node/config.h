@@ -38,6 +38,7 @@ struct Config {
   // --force-new-cluster: this member goes on alone with what it has; all others are removed. For a directory that has a
   // cluster already.
   bool force_new_cluster = false;
+  bool start_as_standby = false;
   std::vector<std::string> peer_urls;  // that it has from then on; empty: as before
   bool accept_old_data = false;  // --fairlead-accept-old-data, good for one start: start_guard.h
   // What a running cluster said when it was asked; for the first start of a member that was added to it.

@@ -35,7 +35,7 @@ peer::Verdict check_restored_data(const Hello& own, const Hello& remote) {
               " were restored from different data, at revisions " + std::to_string(local.revision) + " and " +
               std::to_string(other.revision) +
               ": restore every member from the same snapshot, or from the same --to-rev or --to-time of the archive, "
-              "with the same --bump-revision"};
+              "with the same --bump-revision and --test-copy"};
 }
 
 // The connected process keeps its place for as long as it responds.

@@ -137,7 +137,7 @@ class Node {
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const storage::Scrubber& scrubber() const { return scrubber_; }
   const RoleChanges& roles() const { return roles_; }
-  bool gated() const { return serving_gate_.is_closed(); }
+  bool gated() const { return serving_gate_.rejects_clients(); }
   Status check_gate() const { return serving_gate_.check(); }
   const ChangeFeed& changes() const { return changes_; }
   const Roster& roster() const { return roster_; }

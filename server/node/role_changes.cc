@@ -21,7 +21,7 @@ void RoleChanges::change(state::RoleChange change, Done done, CallActive active)
   change.time_ms = replica_.world.loop->wall_ms();
   const bool with_ancestry = replica_.state().feature_level() >= state::kLevelAncestry;
   std::string payload;
-  if (with_ancestry) put_lengthed(payload, state::encode_ancestry(change.ancestry));
+  if (with_ancestry) put_lengthed(payload, change.ancestry.encode());
   proposals_.propose_entry(
       with_ancestry ? state::kEntryAncestryRole : state::kEntryRole, payload + state::encode_role_change(change),
       OnFollower::kForward, [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); },

@@ -82,7 +82,7 @@ void SpaceMonitor::start() {
 }
 
 void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done, CallActive active) {
-  if (gate_.is_closed())
+  if (gate_.rejects_clients())
     if (Status s = gate_.check(); !s.is_ok())
       return replica_.post([s = std::move(s), done = std::move(done)] { done(s, nullptr); });
   const uint64_t cost = state::quota_cost(command);

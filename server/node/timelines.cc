@@ -5,7 +5,7 @@
 
 namespace fairlead::node {
 
-state::Branch Timelines::new_branch(state::Origin origin) const {
+Branch Timelines::new_branch(Origin origin) const {
   return {.id = replica_.world.random->next() | 1, .origin = origin, .began_ms = replica_.world.loop->wall_ms()};
 }
 
@@ -17,11 +17,11 @@ void Timelines::start_if_missing() {
     return;
   state::Provenance provenance = state.provenance();
   const bool created = replica_.is_first_start() && replica_.config.initial_cluster_new;
-  const state::Branch branch = new_branch(created ? state::Origin::kCreated : state::Origin::kUnknown);
+  const Branch branch = new_branch(created ? Origin::kCreated : Origin::kUnknown);
   if (provenance.ancestry.empty()) provenance.ancestry = {branch};
-  provenance.ancestry.back().id = branch.id;
+  provenance.ancestry.own().id = branch.id;
   // A new cluster may have served, and been backed up, for a long time before its last member raised the feature level.
-  provenance.ancestry.back().began_ms = created ? started_ms_ : branch.began_ms;
+  provenance.ancestry.own().began_ms = created ? started_ms_ : branch.began_ms;
   proposed_ = true;
   proposals_.propose_entry(state::kEntryTimeline, state::encode_provenance(provenance), OnFollower::kFail,
                            [this](const Status&, const mvcc::ApplyResult*) { proposed_ = false; });
@@ -29,7 +29,7 @@ void Timelines::start_if_missing() {
 
 void Timelines::branch_after_quorum_recovery() {
   if (std::exchange(recovered_, true) || versions_.required_level() < state::kLevelAncestry) return;
-  proposals_.propose_first(state::kEntryRecovery, state::encode_ancestry({new_branch(state::Origin::kQuorumRecovery)}));
+  proposals_.propose_first(state::kEntryRecovery, Ancestry{new_branch(Origin::kQuorumRecovery)}.encode());
 }
 
 void Timelines::note_reader(const std::string& name) {

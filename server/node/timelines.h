@@ -24,7 +24,7 @@ class Timelines {
   state::Readers recent_readers() const;  // The record itself is pruned only when another reader is seen.
 
  private:
-  state::Branch new_branch(state::Origin origin) const;
+  Branch new_branch(Origin origin) const;
 
   Replica& replica_;
   Proposals& proposals_;

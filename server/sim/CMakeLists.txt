@@ -8,7 +8,7 @@ fairlead_library(fairlead_sim
     trials.cc users.cc watcher.cc workload.cc
   COLD_SOURCES byte_clients.cc failovers.cc mishaps.cc v2_clients.cc v2_connection.cc v2_load.cc v2_watchers.cc v2_witness.cc
     program.cc site.cc site_clients.cc slow_members.cc small_cluster.cc standbys.cc unstable_links.cc
-  COLD_SOURCES bucket.cc histories.cc history_world.cc model_cluster.cc
+  COLD_SOURCES bucket.cc histories.cc history_checks.cc history_world.cc model_cluster.cc
   DEPS fairlead_backup fairlead_replicator fairlead_sim_judge fairlead_io_sim peer_message_tap fairlead_server_member fairlead_node fairlead_net fairlead_proto)
 # Their definitions of the clock's functions must be found by shared libraries too.
 target_link_options(fairlead_sim PUBLIC -rdynamic)

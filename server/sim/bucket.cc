@@ -75,6 +75,12 @@ class Bucket::Client final : public backup::Store {
 
 std::unique_ptr<backup::Store> Bucket::open(const Program* client) { return std::make_unique<Client>(*this, client); }
 
+void Bucket::copy(int64_t seconds) {
+  int64_t remaining = std::ssize(objects_);
+  for (auto& [name, object] : objects_)
+    object.changed = unix_ms() / 1000 - --remaining * (seconds + 1) / std::ssize(objects_);
+}
+
 Status run_archiver(Program& program, Bucket& bucket, const ArchiverSetup& setup) {
   struct ConnectedSource {
     ConnectedSource(Program& env, std::shared_ptr<replicator::Connection> to)

@@ -20,6 +20,9 @@ class Bucket {
   std::unique_ptr<backup::Store> open(const Program* client = nullptr);
   int64_t unix_ms() const { return kUnixStartMs + now_ms_(); }
 
+  // Gives the objects the times that they would have in a copy of the bucket, which ends now and is made in order of name.
+  void copy(int64_t seconds);
+
   std::set<std::string> unreadable;  // folders whose objects are listed, but cannot be read
   bool rejects_changes = false;      // Uploads of change files fail for now.
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "ctl/backup/store/checksum.h"
 #include "ctl/backup/archiver/follower.h"
-#include "ctl/backup/archiver/maintenance.h"
+#include "ctl/backup/contents/pruning.h"
+#include "ctl/backup/store/checksum.h"
 #include "ctl/replication/standby/replicator.h"
 #include "server/mvcc/mix.h"
 
@@ -44,9 +44,10 @@ class HistoryWorld::Reader final : public archive::Restorer, backup::Sink {
     restored.parent = limits.parent;
     return archive::check_revision(point, limits);
   }
-  void log(const std::string&) override {}
+  void log(const std::string& message) override { warnings += message + "\n"; }
 
   Restored restored;
+  std::string warnings;
 
  private:
   Status write(std::string_view bytes) override {
@@ -81,15 +82,18 @@ void HistoryWorld::fail(const std::string& what) {
   if (ok()) result_.wrong = "histories, at " + std::to_string(now_ms_) + " ms: " + what;
 }
 
-ModelCluster& HistoryWorld::create_cluster() { return start_restored({}, 0); }
+ModelCluster& HistoryWorld::create_cluster() { return start_restored({}, 0, Origin::kCreated); }
 
-ModelCluster& HistoryWorld::start_restored(const Restored& restored, int64_t bump) {
-  state::Ancestry ancestry = restored.parent;
-  const state::Origin origin = ancestry.empty() ? state::Origin::kCreated : state::Origin::kRestore;
-  state::add_branch(ancestry, {prng.next() | 1, origin, restored.revision, restored.revision + bump, bucket.unix_ms()});
+ModelCluster& HistoryWorld::start_restored(const Restored& restored, int64_t bump, Origin origin,
+                                           int64_t clock_error_ms) {
+  Ancestry ancestry = restored.parent;
+  ancestry.add(
+      {prng.next() | 1, origin, restored.revision, restored.revision + bump, bucket.unix_ms() + clock_error_ms});
   log("cluster",
-      "started on timeline " + hex(ancestry.back().id) + " from revision " + std::to_string(restored.revision));
-  return clusters_.emplace_back(ancestry, restored.writes, [this] { return bucket.unix_ms(); });
+      "started on timeline " + hex(ancestry.timeline()) + " from revision " + std::to_string(restored.revision));
+  ModelCluster& cluster = clusters_.emplace_back(ancestry, restored.writes, [this] { return bucket.unix_ms(); });
+  cluster.clock_error_ms = clock_error_ms;
+  return cluster;
 }
 
 Program& HistoryWorld::start(const std::string& name, Program::Main main) {
@@ -140,7 +144,7 @@ Program& HistoryWorld::start_archiver(const std::string& name, ModelCluster& clu
     return run_archiver(program, bucket,
                         {.connect = [&] { return std::make_shared<Link>(program, cluster); },
                          .unix_ms = [&cluster] { return cluster.unix_ms(); },
-                         .options = {kArchiveRoot, kBaseIntervalMs, window_ms, [this] { return key(); }},
+                         .options = {kArchiveRoot, window_ms, {kBaseIntervalMs, [this] { return key(); }}},
                          .on_session = [&](const archive::Session* session) { sessions_[name] = session; }});
   });
 }
@@ -152,27 +156,31 @@ bool HistoryWorld::wait_until_archived(const std::string& archiver) {
          run_for(kPatienceMs, [&] { return sessions_[archiver] != nullptr && sessions_[archiver]->safe_at > since; });
 }
 
-void HistoryWorld::save(const ModelCluster& cluster) {
+std::string HistoryWorld::save(const ModelCluster& cluster, std::vector<history::MemberState> members) {
   constexpr size_t kSectorBytes = 512;
+  if (members.empty()) members.push_back({true, cluster.replication().primary(), cluster.revision()});
+  const history::MemberState member = members[history::best_member(members)];
   std::string file = std::to_string(snapshots_.size());
-  snapshots_.push_back({cluster.writes_until(cluster.revision()), cluster.revision(), cluster.ancestry()});
+  snapshots_.push_back({cluster.writes_until(member.revision), member.revision, cluster.ancestry()});
   file.resize(kSectorBytes, ' ');
   backup::Sha256 checksum;
   checksum.add(file);
   file += checksum.digest();
   backup::Manifest manifest;
   manifest.name = "prod";
-  manifest.revision = cluster.revision();
+  manifest.revision = member.revision;
+  manifest.users = cluster.users;
+  manifest.has_v2_writes = cluster.has_v2_writes;
   manifest.created = cluster.unix_ms() / 1000;
   manifest.created_millis = cluster.unix_ms() % 1000;
   manifest.ancestry = cluster.ancestry();
-  manifest.primary = cluster.replication().primary();
+  manifest.confirmed = history::is_confirmed(member);
   const auto saved =
       backup::save_backup(*store_, "", manifest, key(), [&](backup::Sink& to) { return to.write(file); });
   log("save", saved.is_ok() ? saved->object + " of timeline " + hex(cluster.timeline()) : saved.status().to_string());
-  if (saved.code() != Code::kAlreadyExists || !ok()) return;
+  if (saved.code() != Code::kAlreadyExists || !ok()) return saved.is_ok() ? saved->object : "";
   run_for(1000);  // The name has the time in seconds.
-  save(cluster);
+  return save(cluster, std::move(members));
 }
 
 void HistoryWorld::prune(const backup::Retention& rules) {
@@ -188,20 +196,30 @@ void HistoryWorld::rotate_key() {
 
 archive::Contents HistoryWorld::contents() {
   archive::Catalog catalog(*store_);
-  return archive::read_contents(catalog, {bucket.open(), ""}, "").value();
+  return archive::read_contents(catalog, {bucket.open(), ""}, "", bucket.unix_ms()).value();
 }
 
 Result<HistoryWorld::Restored> HistoryWorld::restore(const archive::Contents& contents, archive::Recovery recovery) {
-  recovery.now_ms = bucket.unix_ms();
   Status status;
   for (auto key = keys_.rbegin(); key != keys_.rend(); ++key) {
     archive::Catalog catalog(*store_);
     Reader reader(*this, recovery.key = *key);
     status = archive::recover(catalog, contents, recovery, reader);
+    reader.restored.warnings = reader.warnings;
     if (status.is_ok()) return reader.restored;
     if (backup::reason_of(status) != backup::Reason::kWrongKey) break;
   }
   return status;
+}
+
+Result<HistoryWorld::Restored> HistoryWorld::restore_url(std::string url, const archive::Goal& goal) {
+  if (url.ends_with('/')) url.pop_back();
+  const backup::Location location{bucket.open(), url};
+  archive::Catalog catalog(*store_);
+  ASSIGN_OR_RETURN(const archive::Contents contents, archive::read_contents(catalog, location, "", bucket.unix_ms()));
+  archive::Recovery recovery{goal};
+  archive::choose_named_item(location, contents, recovery);
+  return restore(contents, recovery);
 }
 
 }  // namespace fairlead::sim

@@ -5,6 +5,7 @@
 #include <list>
 
 #include "ctl/backup/contents/recovery.h"
+#include "ctl/backup/history/confirmation.h"
 #include "server/sim/bucket.h"
 #include "server/sim/model_cluster.h"
 #include "server/sim/simulation.h"
@@ -16,7 +17,8 @@ class HistoryWorld {
   struct Restored {
     ModelCluster::Writes writes;
     int64_t revision = 0;
-    state::Ancestry parent;
+    Ancestry parent;
+    std::string warnings = {};
   };
   using PairMain = std::function<Status(Program&, replicator::Source&, replicator::Connection& target)>;
 
@@ -30,7 +32,9 @@ class HistoryWorld {
   bool ok() const { return result_.wrong.empty(); }
 
   ModelCluster& create_cluster();
-  ModelCluster& start_restored(const Restored& restored, int64_t bump);
+  ModelCluster& start_restored(const Restored& restored, int64_t bump, Origin origin = Origin::kRestore,
+                               int64_t clock_error_ms = 0);
+  ModelCluster& clone(const ModelCluster& cluster) { return clusters_.emplace_back(cluster); }
   const std::deque<ModelCluster>& clusters() const { return clusters_; }
 
   // The commands. A program runs until it is stopped, and is named after what it acts on.
@@ -41,12 +45,14 @@ class HistoryWorld {
   void stop(const std::string& name);
   Status run(ModelCluster& from, ModelCluster& to, const PairMain& main);
   bool wait_until_archived(const std::string& archiver);  // returns whether it has stored all earlier writes
-  void save(const ModelCluster& cluster);
+  // Saves the best of these members, and returns its URL. Without any, it saves a healthy member.
+  std::string save(const ModelCluster& cluster, std::vector<history::MemberState> members = {});
   void prune(const backup::Retention& rules);
   void rotate_key();
   archive::Contents contents();
   // Tries all keys that have been used.
   Result<Restored> restore(const archive::Contents& contents, archive::Recovery recovery);
+  Result<Restored> restore_url(std::string url, const archive::Goal& goal = {});
 
   io::sim::Prng prng;
   Bucket bucket{[this] { return now_ms_; }};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/crc32c.h"
+#include "base/timeline/messages.h"
 #include "server/mvcc/errors.h"
 #include "server/state/batch.h"
 
@@ -18,12 +19,12 @@ const Message& as(const google::protobuf::MessageLite& message) {
 
 }  // namespace
 
-ModelCluster::ModelCluster(state::Ancestry ancestry, Writes writes, std::function<int64_t()> unix_ms)
+ModelCluster::ModelCluster(Ancestry ancestry, Writes writes, std::function<int64_t()> unix_ms)
     : unix_ms_(std::move(unix_ms)),
       ancestry_(std::move(ancestry)),
       writes_(std::move(writes)),
-      revision_(std::max<int64_t>(ancestry_.back().start_revision, 1)) {
-  if (ancestry_.back().start_revision > ancestry_.back().branch_revision) compact();
+      revision_(std::max<int64_t>(ancestry_.own().start_revision, 1)) {
+  if (ancestry_.own().start_revision > ancestry_.own().branch_revision) compact();
 }
 
 void ModelCluster::put(std::string value) {
@@ -68,14 +69,9 @@ replicator::ClusterStatus ModelCluster::status() const {
     added.set_branch_revision(timeline.branch_revision);
     added.set_forced(timeline.forced);
   }
-  for (const state::Branch& branch : ancestry_) {
-    fairleadpb::Branch& added = *out.add_ancestry();
-    added.set_id(branch.id);
-    added.set_origin(static_cast<fairleadpb::Branch::Origin>(branch.origin));
-    added.set_branch_revision(branch.branch_revision);
-    added.set_start_revision(branch.start_revision);
-    added.set_began_ms(branch.began_ms);
-  }
+  add_branch_messages(ancestry_, *out.mutable_ancestry());
+  out.set_has_v2_writes(has_v2_writes);
+  out.set_users(users);
   out.set_switchover(r.switchover);
   out.set_target(r.target);
   out.set_revision(revision_);
@@ -139,9 +135,7 @@ Status ModelCluster::change_role(const replicator::RoleRequest& request) {
                            request.index()};
   for (const fairleadpb::Timeline& t : request.timelines())
     change.timelines.push_back({t.id(), t.branch_revision(), t.forced()});
-  replicator::ClusterStatus source;
-  *source.mutable_ancestry() = request.ancestry();
-  change.ancestry = replicator::ancestry_of(source);
+  change.ancestry = ancestry_from_messages(request.ancestry());
   change.random = timeline();
   change.time_ms = unix_ms();
   if (change.action == state::RoleChange::Action::kStartTimeline) change.id = timeline();

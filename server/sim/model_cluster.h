@@ -19,7 +19,7 @@ class ModelCluster {
   using Writes = std::vector<Write>;
 
   // `ancestry` ends with the cluster's own timeline.
-  ModelCluster(state::Ancestry ancestry, Writes writes, std::function<int64_t()> unix_ms);
+  ModelCluster(Ancestry ancestry, Writes writes, std::function<int64_t()> unix_ms);
 
   Status invoke(std::string_view method, const google::protobuf::MessageLite& request,
                 google::protobuf::MessageLite& response);
@@ -28,14 +28,16 @@ class ModelCluster {
 
   bool accepts_writes() const { return running && replication_.primary(); }
   const state::Replication& replication() const { return replication_; }
-  const state::Ancestry& ancestry() const { return ancestry_; }
-  uint64_t timeline() const { return ancestry_.back().id; }
+  const Ancestry& ancestry() const { return ancestry_; }
+  uint64_t timeline() const { return ancestry_.timeline(); }
   int64_t revision() const { return revision_; }
   Writes writes_until(int64_t revision) const;
   int64_t unix_ms() const { return unix_ms_() + clock_error_ms; }
 
   bool running = true;
   bool reachable = true;
+  bool has_v2_writes = false;
+  uint64_t users = 0;
   int64_t clock_error_ms = 0;  // also of the programs that run beside it
 
  private:
@@ -47,7 +49,7 @@ class ModelCluster {
   etcdserverpb::HashKVResponse hash(const etcdserverpb::HashKVRequest& request) const;
 
   const std::function<int64_t()> unix_ms_;
-  state::Ancestry ancestry_;
+  Ancestry ancestry_;
   state::Replication replication_;
   Writes writes_;
   int64_t revision_, compact_revision_ = -1;

@@ -214,7 +214,7 @@ class Standbys {
       return run_archiver(program, bucket_,
                           {.connect = [&] { return std::make_shared<SiteLink>(program, sites_[site]); },
                            .unix_ms = [this] { return bucket_.unix_ms(); },
-                           .options = {kArchiveRoot, 5000, 10'000}});
+                           .options = {kArchiveRoot, 10'000, {5000}}});
     });
   }
 
@@ -309,7 +309,7 @@ class Standbys {
       if (now() % kSecond != 0 || primary == nullptr || primary->keyspace().applying()) return false;
       archived = {};
       const archive::Recovery latest{{.timeline = role(site).timeline()}};
-      const archive::Contents contents = archive::read_contents(catalog, location, "").value();
+      const archive::Contents contents = archive::read_contents(catalog, location, "", bucket_.unix_ms()).value();
       return archive::recover(catalog, contents, latest, archived).is_ok() &&
              archived.point.revision == primary->keyspace().revision();
     });

@@ -27,7 +27,7 @@ std::string take_fragments(mvcc::SideTable& side) {
 
 RoleChange committed_role_change(const Envelope& envelope) {
   Reader in(envelope.payload);
-  const Result<Ancestry> ancestry = decode_ancestry(envelope.kind == kEntryAncestryRole ? in.lengthed() : "");
+  const Result<Ancestry> ancestry = Ancestry::decode(envelope.kind == kEntryAncestryRole ? in.lengthed() : "");
   std::optional<RoleChange> change = decode_role_change(in.rest());
   CHECK(change && ancestry.is_ok(), "a committed change of the cluster's role is malformed");
   change->ancestry = *ancestry;
@@ -37,8 +37,10 @@ RoleChange committed_role_change(const Envelope& envelope) {
 }  // namespace
 
 bool State::has_no_data() const {
-  return keyspace_->revision() == 1 && keyspace_->stats().leases == 0 && v2_.index() == v2::kFirstIndex;
+  return keyspace_->revision() == 1 && keyspace_->stats().leases == 0 && !has_v2_writes();
 }
+
+bool State::has_v2_writes() const { return v2_.index() != v2::kFirstIndex; }
 
 Result<Replication> State::replication_after(RoleChange change) const {
   if (change.action == RoleChange::Action::kStartTimeline && provenance_.timeline() != 0)
@@ -57,7 +59,7 @@ void State::apply_first_timeline(Index index, Effects& out) {
   CHECK(proposed.is_ok() && proposed->timeline() != 0, "a committed timeline is malformed");
   if (feature_level_ < kLevelAncestry || provenance_.timeline() != 0) return;
   provenance_ = *std::move(proposed);
-  Branch& own = provenance_.ancestry.back();
+  Branch& own = provenance_.ancestry.own();
   if (own.origin == Origin::kUnknown && has_no_data()) own.origin = Origin::kCreated;
   if (!replication_.timelines.empty()) {
     // The cluster was archived or replicated at feature level 7, and keeps the ID that its backups have.
@@ -73,12 +75,12 @@ void State::apply_first_timeline(Index index, Effects& out) {
 }
 
 void State::apply_quorum_recovery(Index index, Effects& out) {
-  const Result<Ancestry> proposed = decode_ancestry(out.envelope.payload);
-  CHECK(proposed.is_ok() && proposed->size() == 1, "a committed timeline is malformed");
+  const Result<Ancestry> proposed = Ancestry::decode(out.envelope.payload);
+  CHECK(proposed.is_ok() && proposed->branches().size() == 1, "a committed timeline is malformed");
   if (provenance_.timeline() == 0 || !replication_.primary()) return;
-  Branch branch = proposed->front();
+  Branch branch = proposed->own();
   branch.branch_revision = branch.start_revision = keyspace_->revision();
-  add_branch(provenance_.ancestry, branch);
+  provenance_.ancestry.add(branch);
   if (std::vector<Timeline>& timelines = replication_.timelines; !timelines.empty()) {
     if (timelines.size() == kTimelinesMax) timelines.erase(timelines.begin());
     timelines.push_back({branch.id, branch.branch_revision, false});

@@ -36,8 +36,8 @@ enum EntryKind : uint8_t {
   kEntryRole = 15,          // payload: encode_role_change. Level 7
   kEntryBatch = 16,         // payload: encode_batch_entry. Level 7
   kEntryTimeline = 17,      // the first timeline; payload: encode_provenance. Level 8
-  kEntryRecovery = 18,      // a timeline after --force-new-cluster; payload: encode_ancestry of it alone. Level 8
-  kEntryAncestryRole = 19,  // payload: length, encode_ancestry of the source | encode_role_change. Level 8
+  kEntryRecovery = 18,      // a timeline after --force-new-cluster; payload: Ancestry::encode of it alone. Level 8
+  kEntryAncestryRole = 19,  // payload: length, Ancestry::encode of the source | encode_role_change. Level 8
   kEntryReaders = 20,       // payload: encode_readers of those that were seen. Level 8
 };
 

@@ -54,7 +54,9 @@ Status check_history(const Replication& state, const std::vector<Timeline>& sour
   if (own == source.end())
     return failed_precondition(
         "the target was not copied from this source, or the source was restored or replaced: "
-        "check the endpoints, or replicate to a new, empty cluster");
+        "check the endpoints. To keep the target's data, run 'promote --force'; to follow this source, use a new, "
+        "empty "
+        "cluster");
   const auto next = own + 1;
   const bool switched = next != source.end() && next->id == state.switchover && !next->forced;
   if (std::any_of(next, source.end(), [&](const Timeline& t) { return t.branch_revision < revision; }) ||
@@ -239,24 +241,13 @@ Result<Replication> after_change(Replication state, const RoleChange& change, in
   return state;
 }
 
-void align_ancestry(Ancestry& ancestry, const std::vector<Timeline>& timelines) {
-  if (timelines.empty()) return;
-  const auto position = [&] { return std::ranges::find(timelines, timeline_of(ancestry), &Timeline::id); };
-  while (!ancestry.empty() && position() == timelines.end()) ancestry.pop_back();
-  for (auto t = ancestry.empty() ? timelines.begin() : position() + 1; t != timelines.end(); ++t) {
-    const Origin promotion = t->forced ? Origin::kForcedPromotion : Origin::kSwitchover;
-    const Origin origin = t->branch_revision == 0 ? Origin::kUnknown : promotion;
-    add_branch(ancestry, {t->id, origin, t->branch_revision, t->branch_revision});
-  }
-}
-
 void update_ancestry(Ancestry& ancestry, const RoleChange& change, const std::vector<Timeline>& timelines,
                      int64_t revision) {
   const bool follows = change.action == Action::kFollow || change.action == Action::kSeed;
-  if (follows && timeline_of(change.ancestry) == timelines.back().id) ancestry = change.ancestry;
+  if (follows && change.ancestry.timeline() == timelines.back().id) ancestry = change.ancestry;
   align_ancestry(ancestry, timelines);
   if (change.action != Action::kPromote && !change.bumps_revision()) return;
-  Branch& own = ancestry.back();
+  Branch& own = ancestry.own();
   own.began_ms = change.time_ms;
   if (change.bumps_revision()) own.start_revision = revision + change.revision;
   if (change.action == Action::kDrill) own.origin = Origin::kDrill;

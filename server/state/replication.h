@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "server/state/ancestry.h"
+#include "base/timeline/promotions.h"
+#include "server/state/provenance.h"
 
 namespace fairlead::state {
 
@@ -20,11 +21,7 @@ constexpr size_t kTimelinesMax = 64;  // A standby that has missed more promotio
 enum class ClusterRole : uint8_t { kPrimary = 0, kStandby = 1, kDemoted = 2 };
 std::string_view role_name(ClusterRole role);
 
-struct Timeline {
-  uint64_t id = 0;
-  int64_t branch_revision = 0;
-  bool forced = false;
-};
+using Timeline = ReplicationTimeline;
 
 struct RoleChange {
   enum class Action : uint8_t {
@@ -101,8 +98,6 @@ Result<Replication> decode_replication(std::string_view record);
 // Returns the state after the change, or why it is rejected. `empty` means that there are no keys, leases or v2 nodes.
 Result<Replication> after_change(Replication state, const RoleChange& change, int64_t revision, bool empty);
 
-// Makes `ancestry` end with `timelines`. It keeps what it has about them, and starts over if they are unrelated to it.
-void align_ancestry(Ancestry& ancestry, const std::vector<Timeline>& timelines);
 // Updates the ancestry after an accepted change, which has led to `timelines`.
 void update_ancestry(Ancestry& ancestry, const RoleChange& change, const std::vector<Timeline>& timelines,
                      int64_t revision);

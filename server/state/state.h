@@ -105,6 +105,8 @@ class State {
   const Provenance& provenance() const { return provenance_; }
   const Readers& readers() const { return readers_; }
   Result<Replication> replication_after(RoleChange change) const;
+  bool has_no_data() const;  // It has no keys, leases or v2 nodes, and never had keys. Users do not count.
+  bool has_v2_writes() const;
   uint64_t copied_metadata_hash() const;  // equal on a source and its standby at a consistent point
 
   const MemberMap& members() const { return cluster_.members; }
@@ -158,7 +160,6 @@ class State {
   Status check_fresh(const Caller& caller) const;  // rejects a JWT from another auth revision
 
   // apply_replication.cc
-  bool has_no_data() const;
   void apply_role_change(Index index, Effects& out);
   void apply_first_timeline(Index index, Effects& out);
   void apply_quorum_recovery(Index index, Effects& out);

@@ -96,7 +96,7 @@ verb_tidy() {
   check_with words "vocabulary"
   check_with formatting "formatting" --cache "$cache_dir/formatted"
   check_purity "raft, mvcc" server/raft server/mvcc base
-  check_purity plan operator/plan base
+  check_purity plan operator/plan base/timeline base
   check_scripts
   check_workflows
   check_console

@@ -33,15 +33,17 @@ PROXY_COMMON, LEASING = "server/proxy/common", "server/proxy/leasing"
 SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
 HTTP, X509, DNS, OS, BACKUP_KEY = "base/http", "base/x509", "base/dns", "base/os", "base/backup_key"
+TIMELINE = "base/timeline"
 CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
 STREAM, SOURCES = "ctl/stream", "ctl/stream/sources"
 STORE, FORMAT, HISTORY = "ctl/backup/store", "ctl/backup/format", "ctl/backup/history"
 CONTENTS, ARCHIVER, BACKUP_COMMANDS = "ctl/backup/contents", "ctl/backup/archiver", "ctl/backup/commands"
 BACKUP = [STORE, FORMAT, HISTORY, CONTENTS, ARCHIVER]
 
-# folder: what it may use besides itself and base
+# folder: what it may use besides itself, base and base/timeline
 LAYERS = {
     "base": [],
+    TIMELINE: [],
     OS: [],
     HTTP: [OS],
     X509: [],
@@ -106,7 +108,7 @@ LAYERS = {
     SOURCES: [STREAM, CLIENT, CLI, BOLT, STATE, MVCC, "proto"],
     STORE: [HTTP, OS],
     FORMAT: [STORE, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
-    HISTORY: [STATE],
+    HISTORY: [],
     CONTENTS: [STORE, FORMAT, HISTORY, BACKUP_KEY],
     ARCHIVER: [STORE, FORMAT, HISTORY, CONTENTS, BACKUP_KEY, STREAM, STATE, MVCC, "proto"],
     BACKUP_COMMANDS: BACKUP + [SNAPSHOT, SOURCES, STREAM, CLIENT, CLI, BACKUP_KEY, IMPORT, STORAGE, NET, HTTP, "proto"],
@@ -119,7 +121,7 @@ LAYERS = {
     "e2e": [NET, IO, REAL, "proto"],
     "examples": ["proto"],
 }
-PURE = [RAFT, MVCC, STATE, PLAN]
+PURE = [TIMELINE, RAFT, MVCC, STATE, PLAN, HISTORY]
 # Tests outside the pure folders may also run on these, and use the test support of any folder.
 TEST_ENVIRONMENTS = [REAL, APISERVER]
 
@@ -165,7 +167,7 @@ def layer_of(path):
 
 def allowed_for(layer):
     """The folders that a layer may use, itself included."""
-    return LAYERS[layer] + [layer, "base"]
+    return LAYERS[layer] + [layer, "base", TIMELINE]
 
 
 def is_test(path):

@@ -2,11 +2,12 @@
 #include <filesystem>
 #include <fstream>
 
-#include "ctl/backup/store/file_store.h"
 #include "ctl/backup/archiver/follower.h"
-#include "ctl/backup/archiver/maintenance.h"
-#include "ctl/backup/format/replay.h"
+#include "ctl/backup/archiver/merging.h"
 #include "ctl/backup/archiver/uploader.h"
+#include "ctl/backup/contents/pruning.h"
+#include "ctl/backup/format/replay.h"
+#include "ctl/backup/store/file_store.h"
 #include "ctl/stream/threads.h"
 
 namespace fairlead::archive {
@@ -45,7 +46,7 @@ class Archive : public testing::Test, replicator::ThreadEnvironment {
   }
   Status poll(const std::string& records = "") {
     clock_ += 1000;
-    return uploader_->add({position_.revision(), position_.compact_revision(), 0, 1, 0, records}, position_, true);
+    return uploader_->add({position_.revision(), position_.compact_revision(), 0, 1, 0, records}, position_);
   }
   void idle(int seconds) {
     for (int i = 0; i < seconds; ++i) ASSERT_TRUE(poll().is_ok());
@@ -68,7 +69,7 @@ class Archive : public testing::Test, replicator::ThreadEnvironment {
     ASSERT_TRUE(merge_files(catalog_, load().back()).is_ok());
     ASSERT_TRUE(remove_merged_parts(catalog_, load().back()).is_ok());
   }
-  Contents contents() { return make_contents(store_, {load()}, {}); }
+  Contents contents() { return make_contents(store_, {load()}, {}, clock_); }
   Result<Point> restore(const Goal& goal) {
     ASSIGN_OR_RETURN(const Replay replay, Replay::open(catalog_, load(), goal, {}));
     return replay.read(nullptr);
@@ -212,10 +213,22 @@ TEST_F(Archive, RetentionCountsOnlyRecordedTime) {
     clock_ += 9000 * kHour;
   }
   const Contents all = contents();
-  EXPECT_EQ(expired_generations(all, 201'000, clock_).size(), 0u);
-  EXPECT_EQ(expired_generations(all, 101'000, clock_), std::vector{&all.generation(0)});
-  EXPECT_EQ(expired_generations(all, 1, clock_).size(), 2u);
+  EXPECT_EQ(expired_generations(all, 201'000).size(), 0u);
+  EXPECT_EQ(expired_generations(all, 101'000), std::vector{&all.generation(0)});
+  EXPECT_EQ(expired_generations(all, 1).size(), 2u);
   EXPECT_TRUE(handover_to(all, all.generation(1)).is_gap);
+}
+
+TEST_F(Archive, MarkersAreReadAndRemovedWithTheirGeneration) {
+  write(2);
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(write_demotion(store_, load()[0], clock_ + i).is_ok());
+  ASSERT_TRUE(write_dispute(store_, load()[0]).is_ok());
+  const Generation marked = load()[0];
+  EXPECT_EQ(marked.markers.size(), 2u);
+  EXPECT_TRUE(marked.disputed && contents().inventory.was_demoted(7));
+  EXPECT_EQ(restore({})->revision, 3);
+  ASSERT_TRUE(remove_generation(store_, marked).is_ok());
+  EXPECT_TRUE(store_.list(root())->empty());
 }
 
 TEST_F(Archive, CompactedVersionsAreNotRestored) {

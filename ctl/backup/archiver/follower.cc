@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "ctl/backup/history/choice.h"
+#include "ctl/backup/history/endings.h"
 #include "server/mvcc/errors.h"
 
 namespace fairlead::archive {
@@ -26,29 +28,25 @@ Status for_replicator(const Status& status) {
 
 void ArchiveSource::set_target(const ClusterStatus& target) {
   const bool has_followed = target.role() != ClusterStatus::PRIMARY || target.timelines_size() > 1;
-  target_ = has_followed ? replicator::ancestry_of(target) : state::Ancestry();
+  target_ = has_followed ? replicator::ancestry_of(target) : Ancestry();
 }
 
-Result<Stage> ArchiveSource::choose(const Inventory& inventory) {
-  const int64_t now_ms = options_.unix_ms();
+Result<Stage> ArchiveSource::choose(const history::Inventory& inventory) {
   // A target that was promoted, or has followed a promoted cluster, is ahead of the archive.
-  for (state::Ancestry line = target_; !line.empty(); line.pop_back()) {
-    Stage stage{timeline_to_follow(inventory, line, now_ms)};
-    if (stage.timeline == 0) continue;
-    for (size_t i = 0; i < inventory.items.size(); ++i)
-      if (inventory.items[i].timeline == stage.timeline) stage.generations.push_back(i);
-    if (inventory.has_ended(stage.timeline, now_ms) && std::exchange(warned_of_end_, stage.timeline) != stage.timeline)
-      env_.log("warning: the archive has a later timeline than " + hex(stage.timeline) +
+  for (Ancestry line = target_; !line.empty(); line = line.of_parent()) {
+    const uint64_t timeline = history::timeline_to_follow(inventory, line.timeline());
+    if (timeline == 0) continue;
+    if (history::has_ended(inventory, timeline) && std::exchange(warned_of_end_, timeline) != timeline)
+      env_.log("warning: the archive has a later timeline than " + hex(timeline) +
                ", which this standby follows. If the primary was restored, follow it with a new, empty cluster");
-    return stage;
+    return history::stage_of(inventory, timeline, history::on_timeline(timeline));
   }
-  Request request{.exact_line = options_.timeline != 0, .now_ms = now_ms};
+  history::Request request{.exact_line = options_.timeline != 0, .named = options_.timeline != 0};
   if (options_.timeline != 0) request.line = inventory.ancestry(options_.timeline);
-  ASSIGN_OR_RETURN(const std::vector<Stage> stages, choose_history(inventory, request));
+  ASSIGN_OR_RETURN(const std::vector<Stage> stages, history::choose_latest(inventory, request));
   for (const Stage& stage : stages) {
-    const auto is_usable = [&](size_t i) { return inventory.items[i].complete || inventory.items[i].broken; };
-    if (std::ranges::none_of(stage.generations, is_usable)) continue;
-    if (stage.revision_max == INT64_MAX) return stage;
+    if (!history::has_usable_item(inventory, stage)) continue;
+    if (stage.revision_max == Ancestry::kNoLimit) return stage;
     break;  // A standby could not follow the current timeline once it had the abandoned writes of an ancestor.
   }
   return Stage();
@@ -70,7 +68,7 @@ Result<std::optional<backup::Key>> ArchiveSource::key_for(const std::string& id)
 Status ArchiveSource::refresh() {
   ASSIGN_OR_RETURN(Listing listing, catalog_.list(options_.dir));
   RETURN_IF_ERROR(select_archive(listing, options_.name));
-  const Contents contents = make_contents(catalog_.store(), std::move(listing), {});
+  const Contents contents = make_contents(catalog_.store(), std::move(listing), {}, options_.unix_ms());
   ASSIGN_OR_RETURN(const Stage stage, choose(contents.inventory));
   generations_.clear();
   for (const size_t i : stage.generations) generations_.push_back(contents.generation(i));

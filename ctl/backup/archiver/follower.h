@@ -32,7 +32,7 @@ class ArchiveSource final : public replicator::Source {
     return failed_precondition("this needs a connection to the primary, not its archive");
   }
   Status refresh();
-  Result<Stage> choose(const Inventory& inventory);
+  Result<Stage> choose(const history::Inventory& inventory);
   Result<std::optional<backup::Key>> key_for(const std::string& id);
   Result<Cursor> start(const ClusterStatus& target, int64_t from);
   Status wait_for_files(Cursor& cursor, const replicator::Consumer& consumer);
@@ -40,7 +40,7 @@ class ArchiveSource final : public replicator::Source {
   replicator::Environment& env_;
   Catalog catalog_;
   const Options options_;
-  state::Ancestry target_;                   // empty until the target has followed a source
+  Ancestry target_;                          // empty until the target has followed a source
   std::map<std::string, backup::Key> keys_;  // all that the key file has had, by ID
   bool has_read_ = false;
   int64_t changed_at_ = env_.now_ms();  // when the last change was read; idle points do not count

@@ -1,129 +1,104 @@
 #include "ctl/backup/archiver/maintenance.h"
 
 #include <algorithm>
-#include <set>
-#include <span>
+
+#include "ctl/backup/archiver/merging.h"
+#include "ctl/backup/contents/pruning.h"
+#include "ctl/backup/history/endings.h"
 
 namespace fairlead::archive {
-
 namespace {
 
-constexpr uint64_t kMergedBytesMax = 32 << 20;
-constexpr uint64_t kMergeFactor = 16, kMergedBlocksMax = 4096;
+constexpr int64_t kAbandonedSeconds = 3600;  // An unfinished base backup or upload is removed after this time.
+constexpr int64_t kScrubBytesPerMs = 64, kScrubBurstMs = 300'000, kScrubPauseMs = int64_t{6} * 3'600'000;
 
-// Returns the last block of the largest aligned group that has `sequence` and ends before `newest`, or 0.
-uint64_t group_end(uint64_t sequence, uint64_t newest) {
-  for (uint64_t size = kMergedBlocksMax; size > 1; size /= kMergeFactor)
-    if (const uint64_t end = (sequence + size - 1) / size * size; end < newest) return end;
-  return 0;
-}
-
-Status write_merged(Catalog& catalog, const Generation& generation, File merged) {
-  std::string bytes;
-  RETURN_IF_ERROR(Cursor(catalog, generation, merged.first).read_to(merged.last, [&](const Block& block) {
-    bytes += block.bytes;
-    return true;
-  }));
-  merged.bytes = bytes.size();
-  merged.merged = true;
-  return write_object(catalog.store(), generation.dir + file_name(merged), bytes);
+// An object that is locked must not keep the others from being removed.
+void keep_first_error(Status& first, const Status& status) {
+  if (first.is_ok()) first = status;
 }
 
 }  // namespace
 
-Status remove_merged_parts(Catalog& catalog, const Generation& generation) {
-  const File* verified = nullptr;
-  for (const std::string& part : generation.redundant) {
-    const uint64_t first = std::stoull(backup::base_name(part));
-    const File& file = *std::ranges::lower_bound(generation.files, first, {}, &File::last);
-    if (std::exchange(verified, &file) != &file)
-      RETURN_IF_ERROR(Cursor(catalog, generation, file.first).read_to(file.last, [](const Block&) { return true; }));
-    RETURN_IF_ERROR(catalog.store().remove(part));
-  }
-  return {};
-}
-
-Status merge_files(Catalog& catalog, const Generation& generation) {
-  for (std::span<const File> rest = generation.files; !rest.empty();) {
-    File merged = rest.front();
-    const uint64_t end = group_end(merged.first, rest.back().first);
-    size_t count = 1;
-    for (; count < rest.size(); ++count) {
-      const File& next = rest[count];
-      if (next.last > end || next.from_ms != merged.to_ms || merged.bytes + next.bytes > kMergedBytesMax) break;
-      merged.last = next.last;
-      merged.last_revision = next.last_revision;
-      merged.to_ms = next.to_ms;
-      merged.bytes += next.bytes;
-    }
-    if (end != 0 && (count > 1 || !merged.merged)) RETURN_IF_ERROR(write_merged(catalog, generation, merged));
-    rest = rest.subspan(count);
-  }
-  return {};
-}
-
-std::vector<const Generation*> expired_generations(const Contents& contents, int64_t window_ms, int64_t now_ms) {
-  std::set<size_t> kept;
-  for (const RetainedLine& line : lines_to_retain(contents.inventory, false, now_ms)) {
-    if (line.latest) kept.insert(*line.latest);
-    int64_t covered_ms = 0, end_ms = 0;
-    for (auto i = line.items.rbegin(); i != line.items.rend(); ++i) {
-      const Generation& g = contents.generation(*i);
-      if (covered_ms < window_ms || g.last_ms() >= end_ms - window_ms) kept.insert(*i);
-      if (g.problem.is_ok()) covered_ms += g.covered_ms();
-      if (end_ms == 0) end_ms = g.last_ms();
-    }
-  }
-  std::vector<const Generation*> expired;
-  for (size_t i = 0; i < contents.archive.generations.size(); ++i)
-    if (!kept.contains(i)) expired.push_back(&contents.generation(i));
-  return expired;
-}
-
-std::vector<const TimelineRecord*> expired_records(const Contents& contents, int64_t now_ms) {
-  const Inventory& inventory = contents.inventory;
-  std::vector<const TimelineRecord*> expired;
-  for (const TimelineRecord& record : contents.archive.records) {
-    const uint64_t id = state::timeline_of(record.ancestry);
-    // The record also shows that the timeline's parent has ended.
-    const auto refers = [&](const Item& item) {
-      return item.timeline == id || inventory.is_ancestor(item.timeline, id);
-    };
-    if (inventory.has_ended(id, now_ms) && std::ranges::none_of(inventory.items, refers)) expired.push_back(&record);
-  }
-  return expired;
-}
-
-backup::KeptBy retention_by_line(const backup::Store& store, Listing archive, const backup::Retention& rules,
-                                 int64_t now_ms) {
-  return [&store, archive = std::move(archive), rules, now_ms](const std::vector<backup::Backup>& backups,
-                                                               const std::vector<backup::Backup>& damaged) {
-    std::vector<backup::Candidate> candidates;
-    candidates.reserve(backups.size() + damaged.size());
-    for (const backup::Backup& b : backups) candidates.push_back({b.object, b});
-    for (const backup::Backup& b : damaged) candidates.push_back({b.object, b, true});
-    const Contents contents = make_contents(store, archive, candidates);
-    const size_t first = archive.generations.size();
-    std::vector<std::vector<std::string>> kept(backups.size());
-    for (RetainedLine& line : lines_to_retain(contents.inventory, true, now_ms)) {
-      std::erase_if(line.items, [&](size_t i) { return i - first >= backups.size(); });
-      std::vector<backup::Backup> own;
-      own.reserve(line.items.size());
-      for (const size_t i : line.items) own.push_back(backups[i - first]);
-      const std::vector<std::vector<std::string>> by_rules = backup::retention_by_time(rules)(own, {});
-      for (size_t i = 0; i < own.size(); ++i)
-        if (!by_rules[i].empty()) kept[line.items[i] - first] = by_rules[i];
-      if (line.latest && kept[*line.latest - first].empty()) kept[*line.latest - first] = {"latest of its history"};
-    }
-    return kept;
+void Maintenance::run(const Contents& contents, const InUse& in_use) {
+  const auto finds_damage = [&](const Status& status) {
+    if (!status.is_ok()) session_.report(status);
+    return status.code() == Code::kDataLoss;
   };
+  for (const Generation& g : contents.archive.generations)
+    if (in_use.has(g) &&
+        (finds_damage(merge_files(catalog_, g)) || (g.dir == in_use.current && finds_damage(scrub(g)))))
+      on_damage(g);
+  if (now() < removal_at_) return;
+  Status removed = remove_unneeded(contents, in_use);
+  keep_first_error(removed, remove_expired(contents, in_use));
+  if (removed.is_ok()) return removal_backoff_.reset();
+  session_.report(removed);
+  if (!is_transient(removed)) removal_at_ = now() + removal_backoff_.next();
 }
 
-Status remove_generation(backup::Store& store, const Generation& generation) {
-  if (generation.objects.front().unreadable) return generation.problem;
-  for (auto object = generation.objects.rbegin(); object != generation.objects.rend(); ++object)
-    RETURN_IF_ERROR(store.remove(object->name));
+void Maintenance::on_damage(const Generation& generation) {
+  policy_.set_unusable(generation.dir);
+  reporter_.note_damage();
+}
+
+// Reads the chain again and again at a low rate, so that damage is not first found by a restore.
+Status Maintenance::scrub(const Generation& generation) {
+  if (scrubber_ && scrubber_->generation().dir != generation.dir) {
+    scrubber_.reset();
+    scrub_at_ = now() - kScrubBurstMs;
+  }
+  if (now() < scrub_at_ || generation.files.empty()) return {};
+  if (!scrubber_ || scrubber_->at_end()) scrubber_ = std::make_unique<Cursor>(catalog_, generation, 1);
+  const Cursor::Visitor count = [&](const Block& block) {
+    scrub_at_ += std::ssize(block.bytes) / kScrubBytesPerMs;
+    return true;
+  };
+  for (scrub_at_ = std::max(scrub_at_, now() - kScrubBurstMs); scrub_at_ <= now() && !scrubber_->at_end();)
+    RETURN_IF_ERROR(scrubber_->read_file(count).status());
+  if (scrubber_->at_end()) scrub_at_ = now() + kScrubPauseMs;
   return {};
+}
+
+// Removes the parts of merged files, and abandoned base backups and uploads.
+Status Maintenance::remove_unneeded(const Contents& contents, const InUse& in_use) {
+  const std::vector<Generation>& all = contents.archive.generations;
+  const int64_t abandoned_before = session_.unix_ms() / 1000 - kAbandonedSeconds;
+  Status first_error;
+  for (const Generation& g : all) {
+    const bool was_replaced = all.back().base() != nullptr && all.back().timeline == g.timeline;
+    if (in_use.has(g)) {
+      const Status status = remove_merged_parts(catalog_, g);
+      if (status.code() == Code::kDataLoss) on_damage(g);
+      keep_first_error(first_error, status);
+    } else if (g.base() == nullptr && g.problem.is_ok() &&
+               (was_replaced || g.objects.back().changed < abandoned_before)) {
+      keep_first_error(first_error, remove_generation(catalog_.store(), g));
+    }
+  }
+  if (now() >= sweep_at_) {
+    sweep_at_ = now() + kAbandonedSeconds * 1000;
+    const auto stale = [&](const std::string&, int64_t changed) { return changed < abandoned_before; };
+    if (const auto swept = catalog_.store().remove_stale_uploads(root_ + "archive/", stale, false); !swept.is_ok())
+      session_.report(swept.status());
+  }
+  return first_error;
+}
+
+Status Maintenance::remove_expired(const Contents& contents, const InUse& in_use) {
+  if (window_ms_ == 0 || (!in_use.current.empty() && policy_.is_unusable(in_use.current))) return {};
+  // The short window of a test copy must not expire the archive of production.
+  const bool alone = !contents.inventory.is_test_data(in_use.timeline) &&
+                     std::ranges::all_of(history::current_timelines(contents.inventory),
+                                         [&](uint64_t id) { return id == in_use.timeline; });
+  Status first_error;
+  for (const Generation* expired : expired_generations(contents, window_ms_)) {
+    if ((!alone && expired->timeline != in_use.timeline) || in_use.has(*expired)) continue;
+    const Status status = remove_generation(catalog_.store(), *expired);
+    if (status.is_ok())
+      session_.env.log("removed " + catalog_.store().url(expired->dir) + ", which has left the recovery window");
+    keep_first_error(first_error, status);
+  }
+  return first_error;
 }
 
 }  // namespace fairlead::archive

@@ -1,26 +1,52 @@
-// Merges small change files, and applies retention to each line in a store. Neither needs the key.
+// Maintains the files of an archive while it is recorded: merges small ones, reads them back to find damage, and removes
+// what is no longer needed.
 #pragma once
 
-#include "ctl/backup/contents/contents.h"
+#include "ctl/backup/archiver/generation_policy.h"
+#include "ctl/backup/archiver/reporter.h"
 
 namespace fairlead::archive {
 
-// Merges aligned groups of 16, 256 and 4096 blocks, so concurrent archivers write identical files. The newest file is
-// left alone.
-Status merge_files(Catalog& catalog, const Generation& generation);
-// Reads a merged file back, and then removes its parts. A later call does this, which spares concurrent readers.
-Status remove_merged_parts(Catalog& catalog, const Generation& generation);
+class Maintenance {
+ public:
+  // What the archiver is writing to. A directory is empty if there is no such recorder.
+  struct InUse {
+    uint64_t timeline = 0;
+    std::string current, next;
 
-// `contents` has one archive. The window of a line ends at its last point, and does not count interruptions, so neither a
-// stopped archiver nor a wrong clock expires anything.
-std::vector<const Generation*> expired_generations(const Contents& contents, int64_t window_ms, int64_t now_ms);
-// Removes the newest files first, so that what an interruption leaves is still valid.
-Status remove_generation(backup::Store& store, const Generation& generation);
-// Returns the records of the timelines that have ended and have no backups left.
-std::vector<const TimelineRecord*> expired_records(const Contents& contents, int64_t now_ms);
+    bool has(const Generation& g) const { return g.dir == current || g.dir == next; }
+  };
 
-// Returns retention rules for backup::prune_backups() that treat each line separately.
-backup::KeptBy retention_by_line(const backup::Store& store, Listing archive, const backup::Retention& rules,
-                                 int64_t now_ms);
+  // A `window_ms` of 0 keeps everything.
+  Maintenance(Session& session, Catalog& catalog, GenerationPolicy& policy, Reporter& reporter, std::string root,
+              int64_t window_ms)
+      : session_(session),
+        catalog_(catalog),
+        policy_(policy),
+        reporter_(reporter),
+        root_(std::move(root)),
+        window_ms_(window_ms) {}
+
+  // Reports its errors to the session. The steps are independent: a store may be too full to merge files, or may deny
+  // deletions.
+  void run(const Contents& contents, const InUse& in_use);
+
+ private:
+  Status scrub(const Generation& generation);
+  Status remove_unneeded(const Contents& contents, const InUse& in_use);
+  Status remove_expired(const Contents& contents, const InUse& in_use);
+  void on_damage(const Generation& generation);
+  int64_t now() const { return session_.env.now_ms(); }
+
+  Session& session_;
+  Catalog& catalog_;
+  GenerationPolicy& policy_;
+  Reporter& reporter_;
+  const std::string root_;
+  const int64_t window_ms_;
+  int64_t removal_at_ = 0, scrub_at_ = 0, sweep_at_ = 0;
+  Backoff<int64_t> removal_backoff_{60'000, 6 * 3'600'000};
+  std::unique_ptr<Cursor> scrubber_;
+};
 
 }  // namespace fairlead::archive

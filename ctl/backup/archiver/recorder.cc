@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "server/mvcc/history_limits.h"
 
 namespace fairlead::archive {
@@ -24,11 +25,6 @@ Result<int64_t> oldest_revision(const replicator::Chunk& first_point) {
 }
 
 }  // namespace
-
-Status source_error(const Status& status) {
-  return failure(replicator::is_retryable(status) ? Reason::kClusterUnavailable : Reason::kInvalidArgument,
-                 std::string(status.message()));
-}
 
 Recorder::Recorder(Session& session, const std::string& dir, const Header& next, const std::optional<backup::Key>& key)
     : session_(session),
@@ -76,8 +72,15 @@ Status Recorder::stream(replicator::Source& source) {
   position_.set_election_timeout_ms(now.election_timeout_ms());
   partial_.clear();
   const int64_t from = resume_point().resume_at(now);
+  // A reverted disk may have passed the same revision, so a generation continues only from a record that can be compared.
+  // An idle source that compacts by itself would then need a base backup after every interruption, and is trusted instead.
+  const bool is_idle = now.revision() == position_.revision() && now.compact_revision() == position_.compact_revision();
+  if (from > position_.revision() && position_.checksum() != 0 && !is_idle)
+    return end_ = data_loss("the source has compacted revision " + std::to_string(position_.revision()) +
+                            ", at which the archive ends");
   bool final_poll = false;
   return source.stream(now, ClusterStatus(position_), from, [&](const replicator::Chunk& chunk) -> Result<bool> {
+    if (chunk.demoted && !PLANTED(kDemotedWritesPoints)) return (end_ = consume_demoted(chunk)).is_ok();
     RETURN_IF_ERROR(end_ = consume(chunk));
     if (chunk.source_index == 0) return !ending() || has_base();
     if (final_poll) return false;
@@ -85,6 +88,15 @@ Status Recorder::stream(replicator::Source& source) {
     final_poll = ending();
     return true;
   });
+}
+
+// A consistent point says that this was the primary's data at its time, so a demoted cluster gets none.
+Status Recorder::consume_demoted(replicator::Chunk chunk) {
+  if (in_base_) return err_source_demoted();
+  chunk.source_index = chunk.replaced_kinds = 0;
+  chunk.metadata.clear();
+  RETURN_IF_ERROR(consume(chunk));
+  return chunk.complete_revision >= chunk.source_revision ? err_source_demoted() : Status();
 }
 
 Status Recorder::consume(const replicator::Chunk& chunk) {
@@ -104,21 +116,25 @@ Status Recorder::consume(const replicator::Chunk& chunk) {
   position_.set_revision(chunk.complete_revision);
   position_.set_checksum(checksum);
   position_.set_base_revision(chunk.source_index == 0 ? chunk.base_revision : 0);
-  if (chunk.source_index != 0) position_.set_applied_index(chunk.source_index);
+  if (chunk.source_index != 0) {
+    position_.set_applied_index(chunk.source_index);
+    position_.set_keys(chunk.keys);
+    position_.set_users(chunk.users);
+    position_.set_has_v2_writes(chunk.has_v2_writes);
+  }
   if (chunk.compact_revision > 0 && chunk.compact_revision <= chunk.complete_revision)
     position_.set_compact_revision(std::max(position_.compact_revision(), chunk.compact_revision));
   if (chunk.source_index != 0 && std::exchange(in_base_, false)) {
     ASSIGN_OR_RETURN(const int64_t oldest, oldest_revision(chunk));
     position_.set_oldest_revision(std::max(oldest, position_.compact_revision()));
   }
-  if (chunk.superseded) session_.report(unavailable("the source is demoted: archive the new primary instead"));
   const state::Batch batch{.revision = position_.revision(),
                            .compact_revision = position_.compact_revision(),
                            .source_index = chunk.source_index,
                            .replaced_kinds = chunk.replaced_kinds,
                            .records = std::string_view(partial_).substr(begin, end - begin),
                            .metadata = chunk.metadata};
-  RETURN_IF_ERROR(uploader_.add(batch, position_, !chunk.superseded));
+  RETURN_IF_ERROR(uploader_.add(batch, position_));
   partial_.erase(0, end);
   if (partial_.empty()) partial_.shrink_to_fit();
   return {};

@@ -6,9 +6,6 @@
 
 namespace fairlead::archive {
 
-// Source errors get the reason ClusterUnavailable if a retry may help, and otherwise InvalidArgument.
-Status source_error(const Status& status);
-
 class Recorder {
  public:
   // With block 1 as `next`, it begins with a base backup.
@@ -20,13 +17,15 @@ class Recorder {
   bool has_base() const { return uploader_.has_base(); }
   void retire() { retiring_ = true; }  // Ends at the next consistent point.
   bool done() const { return done_; }
-  // Waits for the end. Returns kDataLoss if the source can no longer continue the generation.
+  // Waits for the end. Returns kDataLoss if the source can no longer continue the generation, and
+  // err_source_demoted() once it has copied the last writes of a demoted source.
   Status result();
 
  private:
   Status run();
   Status stream(replicator::Source& source);
   Status consume(const replicator::Chunk& chunk);
+  Status consume_demoted(replicator::Chunk chunk);
   replicator::Position resume_point() const {
     return {position_.revision(), position_.checksum(), position_.applied_index()};
   }

@@ -12,7 +12,6 @@ namespace {
 constexpr size_t kBlockBytes = 8 << 20;
 constexpr size_t kQueueBytesMax = 64 << 20;
 constexpr int64_t kPointDistanceMaxMs = 1000;
-constexpr int64_t kRepeatErrorMs = 60'000;
 constexpr int64_t kRetryMinMs = 500, kRetryMaxMs = 2000;
 
 Status put_block(backup::Store& store, const std::string& dir, uint64_t sequence, std::string_view bytes) {
@@ -25,21 +24,6 @@ Status put_block(backup::Store& store, const std::string& dir, uint64_t sequence
 }
 
 }  // namespace
-
-void Session::report(const Status& error) {
-  constexpr size_t kPerMinuteMax = 5;
-  ++errors;
-  const std::lock_guard lock(mutex);
-  std::erase_if(reported_at, [&](const auto& r) { return env.now_ms() - r.second > kRepeatErrorMs; });
-  if (reported_at.size() < kPerMinuteMax && reported_at.emplace(error.message(), env.now_ms()).second)
-    env.log(std::string(error.message()) + "; retrying");
-}
-
-std::string Session::recent_error() {
-  const std::lock_guard lock(mutex);
-  const auto newest = std::ranges::max_element(reported_at, {}, [](const auto& r) { return r.second; });
-  return newest == reported_at.end() || env.now_ms() - newest->second > 2 * kRepeatErrorMs ? "" : newest->first;
-}
 
 Uploader::Uploader(Session& session, std::string dir, Header next, std::optional<backup::Key> key)
     : session_(session),
@@ -57,7 +41,7 @@ void Uploader::wait(int64_t ms, const std::function<bool()>& condition) {
   });
 }
 
-Status Uploader::add(const state::Batch& batch, const ClusterStatus& position, bool records_idle_time) {
+Status Uploader::add(const state::Batch& batch, const ClusterStatus& position) {
   const int64_t now_ms = session_.unix_ms(), now = session_.env.now_ms();
   wait(replicator::kForeverMs, [&] { return queued_bytes_ < kQueueBytesMax || !failure_.is_ok(); });
   const std::lock_guard lock(mutex_);
@@ -68,7 +52,7 @@ Status Uploader::add(const state::Batch& batch, const ClusterStatus& position, b
   const bool changes = batch.revision != (is_point ? stored_revision_ : position_.revision()) ||
                        !batch.metadata.empty() || batch.replaced_kinds != 0 ||
                        batch.compact_revision != position_.compact_revision();
-  if (!changes && !(is_point && records_idle_time)) return {};
+  if (!changes && !is_point) return {};
   if (changes || !continues || now_ms - stored_ms_ >= kIdleUploadMs) {
     append_idle_point();
     position_ = position;

@@ -6,34 +6,10 @@
 #include <deque>
 #include <mutex>
 
+#include "ctl/backup/archiver/session.h"
 #include "ctl/backup/format/catalog.h"
-#include "ctl/stream/source.h"
 
 namespace fairlead::archive {
-
-constexpr int64_t kIdleUploadMs = 60'000;
-
-// What the threads of an archiver share. Its functions and `env` must be thread-safe.
-struct Session {
-  replicator::Environment& env;
-  const std::atomic<bool>& stopping;
-  std::function<int64_t()> unix_ms = {};
-  std::function<std::unique_ptr<backup::Store>()> open_store = {};
-  std::function<std::shared_ptr<replicator::Source>()> open_source = {};
-  int64_t upload_interval_ms = 0;
-
-  std::atomic<int64_t> safe_at = env.now_ms();  // The store has every write from before this monotonic time.
-  std::atomic<size_t> queued_bytes = 0;
-  std::atomic<uint64_t> errors = 0;
-  std::atomic<uint64_t> change_uploads = 0;  // not counting blocks that only extend an idle time
-  std::atomic<int64_t> uploaded_ms = 0;      // the Unix time of the last consistent point that was uploaded
-
-  void report(const Status& error);  // Logs it unless it was logged within the last minute.
-  std::string recent_error();
-
-  std::mutex mutex = {};
-  std::map<std::string, int64_t> reported_at = {};
-};
 
 class Uploader {
  public:
@@ -41,7 +17,7 @@ class Uploader {
   ~Uploader() { std::ignore = finish(); }
 
   // Blocks while the queue is full. Returns kAlreadyExists if another program has changed the generation.
-  Status add(const state::Batch& batch, const ClusterStatus& position, bool records_idle_time);
+  Status add(const state::Batch& batch, const ClusterStatus& position);
   void flush();     // Starts uploading what was added.
   Status finish();  // Waits for that. It retries until the session stops.
   bool has_base() const { return has_base_; }

@@ -4,19 +4,19 @@
 
 #include "base/text.h"
 #include "base/time.h"
-#include "ctl/cli/result_file.h"
 #include "ctl/backup/archiver/archiver.h"
+#include "ctl/backup/commands/commands.h"
+#include "ctl/cli/result_file.h"
+#include "ctl/snapshot/local.h"
 #include "ctl/stream/process.h"
 #include "ctl/stream/sources/any_source.h"
-#include "ctl/backup/commands/commands.h"
-#include "ctl/snapshot/local.h"
 #include "server/net/server.h"
 
 namespace fairlead::ctl {
 
 namespace {
 
-std::string archive_metrics(archive::Session& session, const archive::Archiver::Report& r) {
+std::string archive_metrics(archive::Session& session, const archive::Report& r) {
   std::string page;
   const auto add = [&](const std::string& name, const char* help, auto value) {
     page += "# HELP " + name + " " + help + "\n# TYPE " + name +
@@ -37,7 +37,7 @@ std::string archive_metrics(archive::Session& session, const archive::Archiver::
 }
 
 // The operator copies these fields to a cluster's status, which has whole seconds.
-std::string archive_status(archive::Session& session, const archive::Archiver::Report& r, const std::string& url) {
+std::string archive_status(archive::Session& session, const archive::Report& r, const std::string& url) {
   nlohmann::json status = {{"location", url},
                            {"lagSeconds", (session.env.now_ms() - session.safe_at) / 1000},
                            {"gaps", r.gaps},
@@ -95,11 +95,11 @@ void archive_changes(Context& c) {
   Process process;
   archive::Session session{process, interrupted, unix_ms};
   session.upload_interval_ms = ms("upload-interval", 100);
-  archive::Archiver::Options settings{"", ms("base-interval", 1000), ms("recovery-window", 1000)};
+  archive::Archiver::Options settings{"", ms("recovery-window", 1000), {ms("base-interval", 1000)}};
   if (c.on("unencrypted") && c.given("encryption-key-file"))
     fail(kExitBadArgs, "--unencrypted and --encryption-key-file are mutually exclusive");
-  settings.read_key = backup::key_reader(c.text("encryption-key-file"), encryption_key(c));
-  settings.unencrypted = c.on("unencrypted");
+  settings.generations.read_key = backup::key_reader(c.text("encryption-key-file"), encryption_key(c));
+  settings.generations.unencrypted = c.on("unencrypted");
   const backup::Location location = open_location(c, c.text("to"));
   const std::string name = c.given("name") ? c.text("name") : default_archive_name(process, options);
   session.open_store = [&] { return open_location(c, c.text("to")).store; };

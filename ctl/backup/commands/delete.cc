@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "ctl/cli/result_file.h"
 #include "ctl/backup/commands/commands.h"
+#include "ctl/cli/result_file.h"
 
 namespace fairlead::ctl {
 namespace {

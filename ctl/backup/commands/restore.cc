@@ -9,13 +9,13 @@
 
 #include "base/text.h"
 #include "base/units.h"
+#include "ctl/backup/commands/point.h"
+#include "ctl/backup/commands/restore_result.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/address.h"
-#include "ctl/backup/commands/archives.h"
 #include "ctl/snapshot/local.h"
-#include "ctl/backup/commands/restore_result.h"
 #include "ctl/snapshot/survivor.h"
 #include "ctl/snapshot/verbs.h"
 #include "server/storage/offline.h"
@@ -78,6 +78,7 @@ RestoreArgs args_of(Context& c) {
   args.skip_hash_check = c.on("skip-hash-check");
   args.reset_auth = c.on("reset-auth");
   args.disarm = c.on("disarm");
+  if (c.on("test-copy")) args.origin = Origin::kDrill;
   args.wal_dir = c.text("wal-dir");
   if (c.given("initial-memory-map-size"))
     fprintf(stderr, "--initial-memory-map-size has no effect: no file is mapped into memory\n");
@@ -193,7 +194,7 @@ Result<Report> restore_stopped_member(Context& c, const RestoreArgs& given) {
   if (is_data_directory(from) && !local_world().disk->exists(from + "/log"))
     fail(kExitError, from + " does not contain the WAL. Save a snapshot first, and restore that: snapshot save " +
                          "FILE --data-dir " + from + " --wal-dir DIR");
-  args.origin = state::Origin::kQuorumRecovery;
+  if (!c.on("test-copy")) args.origin = Origin::kQuorumRecovery;
   const auto get = [&] {
     save_survivor(c, from, "", scratch_of(args.data_dir));
     return local_source(scratch_of(args.data_dir), from);
@@ -265,24 +266,24 @@ class DirectoryRestorer final : public archive::Restorer {
   Report report_;
 };
 
-// The operator starts a cluster empty only if the store is known to have no keys.
+// The operator starts a cluster empty only if the store is known to have no data.
 void record_whether_empty(const backup::Location& location, const archive::Contents& contents) {
-  const std::vector<archive::Generation>& generations = contents.archive.generations;
-  if (contents.backups.empty() && generations.empty()) {
+  if (contents.inventory.items().empty()) {
     const auto objects = location.store->list(location.dir());
     const auto is_record = [](const backup::Object& o) { return backup::dir_of(o.name).ends_with("/timelines/"); };
     const auto had_parent = [](const archive::TimelineRecord& r) {
-      return r.ancestry.front().origin != state::Origin::kCreated;
+      return r.ancestry.root().origin != Origin::kCreated;
     };
     return record_no_data(objects.is_ok() && std::ranges::all_of(*objects, is_record) &&
                           std::ranges::none_of(contents.archive.records, had_parent));
   }
-  const auto never_written = [](const backup::Candidate& one) {
-    return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
-  };
-  if (std::ranges::any_of(generations, [](const auto& g) { return !g.problem.is_ok() || g.last_revision() > 1; }))
+  const auto is_readable = [](const backup::Candidate& one) { return one.backup && one.backup->problem.empty(); };
+  const auto may_have_data = [](const history::Item& item) { return item.broken || item.has_more_than_root(); };
+  const auto archive_may_have_data = [&](const history::Item& item) { return !item.snapshot && may_have_data(item); };
+  const std::vector<history::Item>& items = contents.inventory.items();
+  if (std::ranges::any_of(items, archive_may_have_data))
     record_no_data(false);
-  else if (std::ranges::all_of(contents.backups, never_written))
+  else if (std::ranges::all_of(contents.backups, is_readable) && std::ranges::none_of(items, may_have_data))
     record_no_data(contents.archive.unreadable.empty());
 }
 
@@ -297,12 +298,12 @@ Status check_one_name(const backup::Location& location, const archive::Contents&
 }
 
 // The same bump gives a lower revision the second time, if the first restore was from a later backup.
-void warn_if_bump_is_too_small(const archive::Inventory& inventory, const Report& report) {
+void warn_if_bump_is_too_small(const history::Inventory& inventory, const Report& report) {
   int64_t highest = 0;
   for (const uint64_t timeline : inventory.timelines())
     if (inventory.are_related(timeline, report.parent_timeline))
       highest =
-          std::max({highest, inventory.last_revision(timeline), inventory.ancestry(timeline).back().start_revision});
+          std::max({highest, inventory.last_revision(timeline), inventory.ancestry(timeline).own().start_revision});
   if (highest >= report.revision)
     fprintf(stderr,
             "Warning: the backups show that this cluster has reached revision %s, which the bump does not exceed. If "
@@ -321,14 +322,13 @@ Status choose_line(const Context& c, archive::Recovery& recovery) {
     const size_t colon = entry.find(':');
     const std::optional<uint64_t> id = parse_integer<uint64_t>(entry.substr(0, colon), 16);
     if (!id || (parent_revision == 0 && !recovery.cluster.empty())) return malformed;
-    if (*id != 0) recovery.cluster.push_back({*id, state::Origin::kUnknown, parent_revision, parent_revision});
+    if (*id != 0) recovery.cluster.add({*id, Origin::kUnknown, parent_revision, parent_revision});
     parent_revision = colon == std::string::npos ? 0 : parse_integer<int64_t>(entry.substr(colon + 1)).value_or(0);
     if (colon != std::string::npos && parent_revision < 1) return malformed;
     recovery.exact_line |= parent_revision != 0;
   }
   // The successor of the last timeline has no ID yet.
-  if (parent_revision != 0)
-    recovery.cluster.push_back({UINT64_MAX, state::Origin::kRestore, parent_revision, parent_revision});
+  if (parent_revision != 0) recovery.cluster.add({UINT64_MAX, Origin::kRestore, parent_revision, parent_revision});
   return recovery.cluster.empty() ? malformed : Status();
 }
 
@@ -340,13 +340,12 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
     return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
   archive::Catalog catalog(*location.store);
   ASSIGN_OR_RETURN(const archive::Contents contents,
-                   archive::read_contents(catalog, location, name, goal_of(c).timeline));
+                   archive::read_contents(catalog, location, name, unix_ms(), goal_of(c).timeline));
   record_whether_empty(location, contents);
   archive::Recovery recovery = recovery_of(c, location, contents, key);
   RETURN_IF_ERROR(choose_line(c, recovery));
   if (recovery.goal.is_latest() && recovery.goal.timeline == 0) {
-    const auto is_usable = [](const archive::Item& item) { return item.complete || item.broken; };
-    if (std::ranges::none_of(contents.inventory.items, is_usable))
+    if (std::ranges::none_of(contents.inventory.items(), &history::Item::is_usable))
       RETURN_IF_ERROR(backup::candidates(location, name).status());
     if (name.empty()) RETURN_IF_ERROR(check_one_name(location, contents));
   }

@@ -30,6 +30,7 @@ Status record_result(const import::RestoreArgs& args, const import::Report& repo
                       {"bytes", content.bytes},
                       {"authEnabled", content.auth_enabled},
                       {"skipped", skipped}};
+  if (report.users > 0) json["restored"]["users"] = report.users;
   if (report.v2_index > 0) json["restored"]["v2Index"] = report.v2_index;
   io::Disk& disk = *local_world().disk;
   ASSIGN_OR_RETURN(const auto file, disk.open(record_path(args.data_dir), io::OpenMode::kCreate));

@@ -4,13 +4,14 @@
 
 #include "base/text.h"
 #include "base/units.h"
+#include "ctl/backup/commands/commands.h"
+#include "ctl/backup/history/confirmation.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
 #include "ctl/client/client.h"
-#include "ctl/backup/commands/archives.h"
-#include "ctl/backup/commands/commands.h"
 #include "ctl/snapshot/verbs.h"
+#include "ctl/stream/cluster.h"
 #include "proto/replication.grpc.pb.h"
 
 namespace fairlead::ctl {
@@ -26,20 +27,35 @@ Status cluster_error(Client& client, const grpc::Status& status) {
                          "cannot get a snapshot from the cluster: " + error_text(client.noted(status)));
 }
 
-// Returns an empty status for etcd, for a proxy, and below feature level 8.
-Result<replicator::ClusterStatus> replication_status(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+using Channel = std::shared_ptr<grpc::Channel>;
+
+// Returns an empty status for etcd and for a proxy. Without `serializable`, a quorum confirms the result.
+Result<replicator::ClusterStatus> replication_status(Client& client, const Channel& channel, bool serializable) {
   grpc::ClientContext context;
-  client.prepare(context, true);
+  client.prepare(context, true, !serializable);
   fairleadpb::ReplicationStatusRequest request;
-  request.set_serializable(true);
+  request.set_serializable(serializable);
   replicator::ClusterStatus status;
   const grpc::Status result = fairleadpb::Replication::NewStub(channel)->Status(&context, request, &status);
   if (!result.ok() && result.error_code() != grpc::StatusCode::UNIMPLEMENTED) return unavailable(error_text(result));
-  return status.ancestry().empty() ? replicator::ClusterStatus() : status;
+  return status;
+}
+
+// A linearizable read of one key works with every server. It fails only after the quorum's answer if the user may not read.
+bool read_with_quorum(Client& client, const Channel& channel, int64_t& revision) {
+  grpc::ClientContext context;
+  client.prepare(context, true, true);
+  pb::RangeRequest request;
+  request.set_key(std::string(1, '\0'));
+  request.set_count_only(true);
+  pb::RangeResponse reply;
+  const grpc::Status status = pb::KV::NewStub(channel)->Range(&context, request, &reply);
+  revision = std::max(revision, reply.header().revision());
+  return status.ok() || status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
 }
 
 // A gRPC proxy makes up its member list, which has no cluster ID.
-bool is_proxy(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
+bool is_proxy(Client& client, const Channel& channel) {
   grpc::ClientContext context;
   client.prepare(context, true);
   pb::MemberListResponse list;
@@ -47,42 +63,66 @@ bool is_proxy(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
          list.header().cluster_id() == 0;
 }
 
-void warn_about_role(const replicator::ClusterStatus& status) {
+// What a member says about itself before the transfer.
+struct Member {
+  std::string endpoint;
+  Channel channel;
+  backup::Manifest manifest = {};
+  history::MemberState state = {};
+  // An older release does not respond without a quorum, and a backup without its timeline is better than none.
+  Result<replicator::ClusterStatus> status = replicator::ClusterStatus();
+};
+
+// The time is taken first, so that the confirmed revision is at least the one of that time.
+Status probe(Client& client, Member& member) {
+  grpc::ClientContext context;
+  client.prepare(context, true);
+  pb::StatusResponse reply;
+  if (grpc::Status s = pb::Maintenance::NewStub(member.channel)->Status(&context, pb::StatusRequest(), &reply); !s.ok())
+    return cluster_error(client, s);
+  backup::Manifest& m = member.manifest = {};
+  const int64_t now_ms = unix_ms();
+  m.created = now_ms / 1000;
+  m.created_millis = now_ms % 1000;
+  m.cluster_id = reply.header().cluster_id();
+  m.revision = reply.header().revision();
+  m.snapshot_bytes = static_cast<uint64_t>(reply.dbsize());
+  m.server_version = reply.version();
+
+  member.status = replication_status(client, member.channel, false);
+  bool has_quorum = member.status.is_ok();
+  if (!has_quorum) member.status = replication_status(client, member.channel, true);
+  const replicator::ClusterStatus status = member.status.is_ok() ? *member.status : replicator::ClusterStatus();
+  if (status.revision() == 0)
+    has_quorum = read_with_quorum(client, member.channel, m.revision);
+  else
+    m.revision = status.seeding() ? status.complete_revision() : status.revision();
+  if (!status.ancestry().empty()) m.ancestry = replicator::ancestry_of(status);
+  m.keys = status.keys();
+  m.users = status.users();
+  m.has_v2_writes = status.has_v2_writes();
+  member.state = {has_quorum, replicator::serves_as_primary(status), m.revision};
+  m.confirmed = history::is_confirmed(member.state);
+  return {};
+}
+
+void warn_if_behind(const Member& member) {
+  const replicator::ClusterStatus status = member.status.is_ok() ? *member.status : replicator::ClusterStatus();
   if (status.role() == replicator::ClusterStatus::DEMOTED)
     fputs("Warning: this cluster is demoted, so its backups lack all later writes. Back up the new primary\n", stderr);
   else if (status.role() == replicator::ClusterStatus::STANDBY && status.lag_ms() > kLagWarnMs)
     fprintf(stderr, "Warning: this standby is %s behind its source, and so is the backup\n",
             format_duration(status.lag_ms() / 1000 * 1'000'000'000).c_str());
+  else if (status.role() == replicator::ClusterStatus::PRIMARY && status.gated())
+    fputs("Warning: this cluster waits for its role and serves no clients, so its data may not be current\n", stderr);
+  if (!member.state.has_quorum)
+    fputs("Warning: no quorum has confirmed this member's data, so the backup may lack recent writes\n", stderr);
 }
 
-// An older release does not respond without a quorum, and a backup without its timeline is better than none.
-replicator::ClusterStatus status_or_warning(Client& client, const std::shared_ptr<grpc::Channel>& channel) {
-  Result<replicator::ClusterStatus> status = replication_status(client, channel);
-  if (!status.is_ok()) status = replication_status(client, channel);
-  if (!status.is_ok() || (status->ancestry().empty() && is_proxy(client, channel)))
+void warn_if_timeline_is_unknown(Client& client, const Member& member) {
+  if (!member.status.is_ok() || (member.manifest.ancestry.empty() && is_proxy(client, member.channel)))
     fprintf(stderr, "Warning: this backup does not record its timeline, so a restore chooses it by its time: %s\n",
-            status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(status.status()).c_str());
-  else
-    warn_about_role(*status);
-  return status.is_ok() ? *std::move(status) : replicator::ClusterStatus();
-}
-
-// Returns the manifest fields that are known before the transfer.
-Result<backup::Manifest> initial_manifest(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
-  grpc::ClientContext context;
-  client.prepare(context, true);
-  pb::StatusResponse status;
-  if (grpc::Status s = member.Status(&context, pb::StatusRequest(), &status); !s.ok()) return cluster_error(client, s);
-  backup::Manifest m;
-  m.cluster_id = status.header().cluster_id();
-  m.name = name.empty() ? hex(m.cluster_id) : name;
-  m.revision = status.header().revision();
-  m.snapshot_bytes = static_cast<uint64_t>(status.dbsize());
-  const int64_t now_ms = now_unix_ms();
-  m.created = now_ms / 1000;
-  m.created_millis = now_ms % 1000;
-  m.server_version = status.version();
-  return m;
+            member.status.is_ok() ? "the endpoint is a gRPC proxy" : message_of(member.status.status()).c_str());
 }
 
 Status stream(Client& client, pb::Maintenance::Stub& member, backup::Sink& to) {
@@ -115,43 +155,65 @@ struct Target {
 
 // If a concurrent save has taken the name for this second and revision, waits for the next second. A timestamp in the
 // future would sort after later backups.
-Result<backup::Backup> save_member(Client& client, const std::string& endpoint, const Target& target) {
-  const std::shared_ptr<grpc::Channel> channel = open_channel(client.options(), endpoint, true);
-  const auto member = pb::Maintenance::NewStub(channel);
+Result<backup::Backup> save_member(Client& client, Member& member, const Target& target) {
+  warn_if_timeline_is_unknown(client, member);
+  warn_if_behind(member);
+  const auto maintenance = pb::Maintenance::NewStub(member.channel);
   for (int tried = 1;; tried++) {
-    ASSIGN_OR_RETURN(backup::Manifest metadata, initial_manifest(client, *member, target.name));
-    const replicator::ClusterStatus before = status_or_warning(client, channel);
-    if (!before.ancestry().empty()) metadata.revision = before.revision();
-    metadata.ancestry = replicator::ancestry_of(before);
+    backup::Manifest metadata = member.manifest;
+    metadata.name = target.name.empty() ? hex(metadata.cluster_id) : target.name;
     metadata.note = target.note;
-    metadata.primary = before.role() == replicator::ClusterStatus::PRIMARY;
-    if (before.seeding()) metadata.revision = before.complete_revision();
     const backup::Produce produce = [&](backup::Sink& to) -> Status {
-      RETURN_IF_ERROR(stream(client, *member, to));
+      RETURN_IF_ERROR(stream(client, *maintenance, to));
       if (metadata.ancestry.empty()) return {};
-      const Result<replicator::ClusterStatus> after = replication_status(client, channel);
-      if (!after.is_ok() || state::timeline_of(replicator::ancestry_of(*after)) == metadata.ancestry.back().id)
-        return {};
+      const Result<replicator::ClusterStatus> after = replication_status(client, member.channel, true);
+      if (!after.is_ok() || replicator::ancestry_of(*after).timeline() == metadata.ancestry.timeline()) return {};
       return backup::failure(Reason::kAlreadyExists, "the cluster changed its timeline during the snapshot");
     };
     Result<backup::Backup> saved =
         backup::save_backup(*target.location.store, target.location.dir(), metadata, target.key, produce);
     if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
     std::this_thread::sleep_for(std::chrono::seconds(1));
+    RETURN_IF_ERROR(probe(client, member));
   }
 }
 
-// Tries the endpoints in the given order, so that the caller can list the leader last.
-Result<backup::Backup> save_from_first_available(Client& client, const Target& target) {
+void report_skipped(const Member& member, const Status& why) {
+  fprintf(stderr, "%s: %s. Trying the next endpoint\n", member.endpoint.c_str(), std::string(why.message()).c_str());
+  explain_error(nullptr);  // a later failure has another cause
+}
+
+Member take_best(std::vector<Member>& members) {
+  std::vector<history::MemberState> states(members.size());
+  std::ranges::transform(members, states.begin(), &Member::state);
+  const auto best = members.begin() + static_cast<ptrdiff_t>(history::best_member(states));
+  Member member = std::move(*best);
+  members.erase(best);
+  return member;
+}
+
+// Tries the endpoints in the given order, so that the caller can list the leader last. Members that cannot confirm their
+// data are saved only if no other one is.
+Result<backup::Backup> save_best_member(Client& client, const Target& target) {
   if (!client.connected_channel()) return cluster_error(client, client.no_connection());
-  for (size_t i = 0;; i++) {
-    const std::string& endpoint = client.endpoints()[i];
-    Result<backup::Backup> saved = save_member(client, endpoint, target);
-    if (backup::reason_of(saved.status()) != Reason::kClusterUnavailable || i + 1 == client.endpoints().size())
-      return saved;
-    fprintf(stderr, "%s: %s. Trying the next endpoint\n", endpoint.c_str(),
-            std::string(saved.status().message()).c_str());
-    explain_error(nullptr);  // a later failure has another cause
+  std::vector<Member> members;
+  auto next = client.endpoints().begin();
+  const auto has_others = [&] { return !members.empty() || next != client.endpoints().end(); };
+  while (true) {
+    while (next != client.endpoints().end() && (members.empty() || !history::is_confirmed(members.back().state))) {
+      Member member{*next, open_channel(client.options(), *next, true)};
+      ++next;
+      if (const Status status = probe(client, member); status.is_ok())
+        members.push_back(std::move(member));
+      else if (has_others())
+        report_skipped(member, status);
+      else
+        return status;
+    }
+    Member member = take_best(members);
+    Result<backup::Backup> saved = save_member(client, member, target);
+    if (backup::reason_of(saved.status()) != Reason::kClusterUnavailable || !has_others()) return saved;
+    report_skipped(member, saved.status());
   }
 }
 
@@ -178,9 +240,9 @@ void reject_s3_flags(const Context& c) {
 }  // namespace
 
 void warn_if_cluster_is_behind(Client& client) {
-  const std::shared_ptr<grpc::Channel> channel = client.connected_channel();
-  if (!channel) return;
-  if (const auto status = replication_status(client, channel); status.is_ok()) warn_about_role(*status);
+  Member member{"", client.connected_channel()};
+  if (member.channel && probe(client, member).is_ok()) warn_if_behind(member);
+  explain_error(nullptr);
 }
 
 void check_file_save_flags(Context& c) {
@@ -214,7 +276,7 @@ void save_to_store(Context& c) {
   Printer printer(c);
 
   Client client = make_client(c);
-  Result<backup::Backup> saved = save_from_first_available(client, target);
+  Result<backup::Backup> saved = save_best_member(client, target);
   if (!saved.is_ok()) fail_backup(saved.status());
 
   if (!target.key) warn_if_key_is_forgotten(*location.store, *saved);

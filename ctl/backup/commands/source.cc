@@ -7,9 +7,9 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "ctl/backup/format/unpack.h"
 #include "ctl/backup/store/checksum.h"
 #include "ctl/backup/store/file_store.h"
-#include "ctl/backup/format/unpack.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
@@ -92,11 +92,30 @@ backup::Location open_location(Context& c, const std::string& url) {
   return std::move(*location);
 }
 
+backup::Location location_argument(Context& c, const char* verb) {
+  if (c.args().size() != 1)
+    fail_backup(invalid_argument(std::string("snapshot ") + verb + " requires exactly one argument, a URL"));
+  return open_location(c, c.args()[0]);
+}
+
+// A mistyped directory must fail a scheduled job, instead of looking like one without backups.
+backup::Location existing_location(Context& c, const char* verb) {
+  backup::Location location = location_argument(c, verb);
+  std::error_code error;
+  if (backup::is_url(location.url()) || std::filesystem::exists(location.url(), error) || error) return location;
+  record_no_data(true);
+  fail_backup(not_found(location.url() + " does not exist. Check the path, or save a backup there first"));
+}
+
 std::optional<backup::Key> encryption_key(Context& c) {
   if (c.text("encryption-key-file").empty()) return {};
   Result<backup::Key> key = backup::read_key(c.text("encryption-key-file"));
   if (!key.is_ok()) fail_backup(key.status());
   return std::move(*key);
+}
+
+std::string one_line(const nlohmann::ordered_json& json) {
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
 std::string metadata_json(const backup::Backup& b, const backup::Store& store, int indent) {
@@ -111,7 +130,7 @@ std::string metadata_json(const std::string& location, uint64_t bytes, const std
   nlohmann::ordered_json json = {{"snapshot", {{"bytes", bytes}, {"sha256", sha256}}}, {"location", location}};
   if (const std::optional<int64_t> time = backup::full_snapshot_time(location))
     json["created"] = format_rfc3339({*time});
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+  return one_line(json);
 }
 
 Result<std::string> file_metadata_json(const std::string& path, const std::string& location) {

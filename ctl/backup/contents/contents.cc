@@ -15,13 +15,19 @@ Item item_of(const backup::Store& store, const Generation& g) {
   Item item{
       .url = store.url(g.dir), .timeline = g.timeline, .complete = g.base() != nullptr, .broken = !g.problem.is_ok()};
   item.stored_at = g.objects.back().changed;
+  item.demoted_ms = g.demoted_ms;
+  item.disputed = g.disputed;
   // Without a readable end, only the store's clock tells how long it was written to.
   item.last_ms = item.broken ? (item.stored_at + 1) * 1000 : g.last_ms();
   if (!item.complete) return item;
   item.first_revision = g.oldest_revision();
   item.last_revision = g.last_revision();
   item.first_ms = g.first_ms();
-  item.epoch = g.files.back().epoch;
+  const File& last = g.files.back();
+  item.epoch = last.epoch;
+  item.keys = last.keys;
+  item.users = last.users;
+  item.has_v2_writes = last.has_v2_writes;
   item.latest_ms = g.last_ms();
   for (const File& file : g.files) item.latest_ms = std::max(item.latest_ms, file.to_ms);
   if (item.broken) item.last_ms = std::max(g.last_ms(), item.stored_at * 1000);
@@ -35,8 +41,11 @@ Item item_of(const backup::Store& store, const backup::Candidate& candidate) {
     return item;
   }
   const backup::Manifest& m = candidate.backup->manifest;
-  item.timeline = state::timeline_of(m.ancestry);
-  item.primary = m.primary;
+  item.timeline = m.ancestry.timeline();
+  item.confirmed = m.confirmed;
+  item.keys = m.keys;
+  item.users = m.users;
+  item.has_v2_writes = m.has_v2_writes;
   item.first_revision = item.last_revision = m.revision;
   item.first_ms = item.last_ms = m.created * 1000 + m.created_millis;
   item.stored_at = candidate.backup->stored_at;
@@ -45,17 +54,18 @@ Item item_of(const backup::Store& store, const backup::Candidate& candidate) {
 
 }  // namespace
 
-Contents make_contents(const backup::Store& store, Listing archive, std::vector<backup::Candidate> backups) {
-  Contents contents{std::move(archive), std::move(backups), {}};
-  Inventory& inventory = contents.inventory;
+Contents make_contents(const backup::Store& store, Listing archive, std::vector<backup::Candidate> backups,
+                       int64_t now_ms) {
+  Contents contents{std::move(archive), std::move(backups), history::Inventory(now_ms)};
+  history::Inventory& inventory = contents.inventory;
   for (const TimelineRecord& record : contents.archive.records)
     inventory.add_timeline(record.ancestry, record.stored_at);
   for (const Generation& g : contents.archive.generations) {
-    inventory.items.push_back(item_of(store, g));
+    inventory.add(item_of(store, g));
     inventory.add_timeline(g.ancestry());
   }
   for (const backup::Candidate& candidate : contents.backups) {
-    inventory.items.push_back(item_of(store, candidate));
+    inventory.add(item_of(store, candidate));
     if (candidate.backup) inventory.add_timeline(candidate.backup->manifest.ancestry);
   }
   return contents;
@@ -74,12 +84,12 @@ Result<Listing> read_archives(Catalog& catalog, const backup::Location& location
 }
 
 Result<Contents> read_contents(Catalog& catalog, const backup::Location& location, const std::string& name,
-                               uint64_t timeline) {
+                               int64_t now_ms, uint64_t timeline) {
   ASSIGN_OR_RETURN(Listing listing, read_archives(catalog, location, name));
   Result<std::vector<backup::Candidate>> backups = backup::candidates(location, name, !listing.generations.empty());
   if (backups.code() != Code::kNotFound) RETURN_IF_ERROR(backups.status());
-  Contents contents =
-      make_contents(*location.store, std::move(listing), backups.is_ok() ? *backups : std::vector<backup::Candidate>());
+  Contents contents = make_contents(*location.store, std::move(listing),
+                                    backups.is_ok() ? *backups : std::vector<backup::Candidate>(), now_ms);
   for (const std::string& path : contents.archive.unreadable) {
     // Backups repeat what the record of their timeline says.
     const auto is_its_record = [&](uint64_t id) {
@@ -96,22 +106,30 @@ Result<Contents> read_contents(Catalog& catalog, const backup::Location& locatio
   return contents;
 }
 
+// Returns how far the line is covered by a generation of one of its timelines. The revisions that a bump skips never existed.
+static int64_t covered_by(const Generation& generation, const Ancestry& line) {
+  int64_t covered = std::min(generation.last_revision(), line.last_revision_of(generation.timeline));
+  bool is_later = false;
+  for (const Branch& branch : line.branches()) {
+    if (is_later && covered >= branch.branch_revision)
+      covered = std::max(branch.start_revision, branch.branch_revision);
+    is_later = is_later || branch.id == generation.timeline;
+  }
+  return covered;
+}
+
 Handover handover_to(const Contents& contents, const Generation& next) {
   if (next.base() == nullptr) return {};
-  const std::vector<Generation>& all = contents.archive.generations;
-  const state::Ancestry line = contents.inventory.ancestry(next.timeline);
-  int64_t limit = INT64_MAX;
-  for (auto branch = line.rbegin(); branch != line.rend(); limit = std::min(limit, (branch++)->branch_revision)) {
+  const Ancestry line = contents.inventory.ancestry(next.timeline);
+  for (Ancestry rest = line; !rest.empty(); rest = rest.of_parent()) {
     const Generation* before = nullptr;
-    for (const Generation* g = all.data(); g != &next; ++g)
-      if (g->root == next.root && g->timeline == branch->id && g->base() != nullptr && g->oldest_revision() <= limit)
+    for (const Generation* g = contents.archive.generations.data(); g != &next; ++g)
+      if (g->root == next.root && g->timeline == rest.timeline() && g->base() != nullptr &&
+          line.contains(g->timeline, g->oldest_revision()))
         before = g;
     if (before == nullptr) continue;
-    if (branch != line.rbegin() && PLANTED(kGapHidden)) break;
-    // The revisions that a bump skips never existed.
-    int64_t covered = std::min(before->last_revision(), limit);
-    for (auto child = branch; child != line.rbegin();)
-      if (--child; covered >= child->branch_revision) covered = std::max(child->start_revision, child->branch_revision);
+    if (before->timeline != next.timeline && PLANTED(kGapHidden)) break;
+    const int64_t covered = covered_by(*before, line);
     if (covered >= next.first_revision()) return {before};
     const bool has_history = next.files.back().oldest_revision != 0 && next.oldest_revision() <= covered + 1;
     return {before, !has_history, has_history};

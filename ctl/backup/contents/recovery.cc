@@ -4,6 +4,7 @@
 #include <span>
 
 #include "base/planted.h"
+#include "ctl/backup/history/choice.h"
 
 namespace fairlead::archive {
 
@@ -27,17 +28,17 @@ class RecoveryRun {
  private:
   struct End {  // of an archive
     int64_t revision = 0, time_ms = 0;
-    int64_t unread_until =
-        0;  // If not 0, files that cannot be read were stored until then, and may have later revisions.
+    // If this is not 0, files that cannot be read were stored until then, and may have later revisions.
+    int64_t unread_until = 0;
   };
 
   const Goal& goal() const { return recovery_.goal; }
-  const Item& item(size_t index) const { return contents_.inventory.items[index]; }
+  const Item& item(size_t index) const { return contents_.inventory.item(index); }
 
   std::optional<Status> try_stage(const Stage& stage) {
     std::vector<Generation> generations;
     for (const size_t i : stage.generations)
-      if (item(i).complete || item(i).broken) generations.push_back(contents_.generation(i));
+      if (item(i).is_usable()) generations.push_back(contents_.generation(i));
     if (!goal().is_latest()) return restore_archive(stage, generations, goal());
     for (std::span snapshots(stage.snapshots);; snapshots = snapshots.subspan(1)) {
       if (std::optional<Status> result = try_archive(stage, generations, snapshots)) return result;
@@ -48,8 +49,10 @@ class RecoveryRun {
 
   std::optional<Status> try_snapshot(const Stage& stage, size_t index) {
     if (item(index).complete) warn(stage);
-    if (item(index).complete && !item(index).primary)
-      restorer_.log("Warning: this backup is of a standby or a demoted cluster, so the primary may have later writes");
+    if (item(index).complete && !item(index).confirmed)
+      restorer_.log(
+          "Warning: this backup is of a standby, a demoted cluster or a member without a quorum, so the primary "
+          "may have later writes");
     for (const size_t other : stage.snapshots)
       if (stage.timeline != 0 && item(index).complete && item(other).last_ms > item(index).last_ms &&
           item(other).last_revision < item(index).last_revision)
@@ -99,13 +102,13 @@ class RecoveryRun {
     // The time of a snapshot may be in whole seconds.
     const bool saved_later = std::pair(snapshot.last_ms / 1000, snapshot.last_revision) >
                              std::pair(archive.time_ms / 1000, archive.revision);
-    if (!by_revision) return saved_later;
+    if (!by_revision) return saved_later && (snapshot.confirmed || snapshot.last_revision > archive.revision);
     if (snapshot.last_revision < archive.revision) {
       if (saved_later) warn_of_lower_revision(snapshot);
       return false;
     }
     if (archive.unread_until == 0 && snapshot.last_revision > archive.revision) return true;
-    return saved_later && snapshot.primary && snapshot.stored_at > archive.unread_until;
+    return saved_later && snapshot.confirmed && snapshot.stored_at > archive.unread_until;
   }
 
   bool has_later_snapshot(const Stage& stage, std::span<const size_t> snapshots, const End& archive) {
@@ -121,13 +124,17 @@ class RecoveryRun {
 
   Status restore_archive(const Stage& stage, const std::vector<Generation>& generations, Goal wanted) {
     wanted.timeline = 0;
-    ASSIGN_OR_RETURN(const Replay replay, Replay::open(catalog_, generations, wanted, recovery_.key));
+    const Result<Replay> replay = Replay::open(catalog_, generations, wanted, recovery_.key);
+    if (!replay.is_ok()) return {replay.code(), std::string(replay.status().message()) + stage.advice};
     warn(stage);
-    return restorer_.restore(replay, limits(stage, replay.generation().timeline));
+    if (replay->generation().disputed)
+      restorer_.log(
+          "Warning: this may be the data of a clone, because a primary with the same timeline had other data");
+    return restorer_.restore(*replay, limits(stage, replay->generation().timeline));
   }
 
   Restorer::Limits limits(const Stage& stage, uint64_t timeline) const {
-    return {timeline == 0 ? state::Ancestry() : contents_.inventory.ancestry(timeline), stage.revision_max, skipped_};
+    return {timeline == 0 ? Ancestry() : contents_.inventory.ancestry(timeline), stage.revision_max, skipped_};
   }
 
   std::nullopt_t skip(const Status& damage) {
@@ -138,8 +145,9 @@ class RecoveryRun {
   }
 
   void warn(const Stage& stage) {
-    if (!stage.warning.empty() && std::exchange(warned_of_, &stage) != &stage)
-      restorer_.log("Warning: " + stage.warning);
+    if (std::exchange(warned_of_, &stage) == &stage) return;
+    if (!stage.warning.empty()) restorer_.log("Warning: " + stage.warning);
+    if (!stage.note.empty()) restorer_.log("Note: " + stage.note);
   }
 
   void warn_of_lower_revision(const Item& snapshot) {
@@ -160,16 +168,24 @@ class RecoveryRun {
 
 }  // namespace
 
+void choose_named_item(const backup::Location& location, const Contents& contents, Recovery& recovery) {
+  const std::vector<Item>& items = contents.inventory.items();
+  recovery.named =
+      items.size() == 1 && (items[0].snapshot ? backup::object_of(location.name) == contents.backup(0).object
+                                              : location.dir() == contents.generation(0).dir);
+  if (recovery.named && recovery.goal.timeline == 0) recovery.goal.timeline = items[0].timeline;
+}
+
 Status recover(Catalog& catalog, const Contents& contents, const Recovery& recovery, Restorer& restorer) {
   const Goal& goal = recovery.goal;
-  Request request{goal.time_ms, goal.revision, recovery.cluster, goal.timeline != 0 || recovery.exact_line,
-                  recovery.now_ms};
+  history::Request request{goal.time_ms, goal.revision, recovery.cluster, goal.timeline != 0 || recovery.exact_line,
+                           recovery.named};
   if (goal.timeline != 0) {
     if (std::ranges::count(contents.inventory.timelines(), goal.timeline) == 0)
       return Replay::open(catalog, contents.archive.generations, goal, {}).status();  // The error lists the windows.
     request.line = contents.inventory.ancestry(goal.timeline);
   }
-  ASSIGN_OR_RETURN(const std::vector<Stage> stages, choose_history(contents.inventory, request));
+  ASSIGN_OR_RETURN(const std::vector<Stage> stages, history::choose_history(contents.inventory, request));
   return RecoveryRun(catalog, contents, recovery, restorer).run(stages);
 }
 

@@ -10,9 +10,9 @@ namespace fairlead::archive {
 class Restorer {
  public:
   struct Limits {
-    state::Ancestry parent;  // of the backup, as far as the store has it
-    int64_t revision_max;    // Later revisions were abandoned.
-    size_t skipped;          // the number of better backups that were damaged
+    Ancestry parent;                            // of the backup, as far as the store has it
+    int64_t revision_max = Ancestry::kNoLimit;  // Later revisions were abandoned.
+    size_t skipped = 0;                         // the number of better backups that were damaged
   };
 
   virtual ~Restorer() = default;
@@ -24,10 +24,13 @@ class Restorer {
 struct Recovery {
   Goal goal;
   std::optional<backup::Key> key = {};
-  state::Ancestry cluster = {};  // of the running cluster that the data is for, if there is one
-  int64_t now_ms = 0;
+  Ancestry cluster = {};    // of the running cluster that the data is for, if there is one
   bool exact_line = false;  // Backups of unknown ancestry do not count as part of `cluster`.
+  bool named = false;       // The user has passed the URL of one backup or generation.
 };
+
+// The URL of one backup or generation is a choice of its timeline, even if that is test data or another cluster's.
+void choose_named_item(const backup::Location& location, const Contents& contents, Recovery& recovery);
 
 // `contents` must have a snapshot or a generation.
 Status recover(Catalog& catalog, const Contents& contents, const Recovery& recovery, Restorer& restorer);

@@ -5,12 +5,12 @@
 #include <set>
 #include <utility>
 
+#include "base/backup_reason.h"
 #include "base/units.h"
-#include "ctl/backup/store/checksum.h"
 #include "ctl/backup/format/cipher.h"
 #include "ctl/backup/format/compress.h"
-#include "base/backup_reason.h"
 #include "ctl/backup/format/unpack.h"
+#include "ctl/backup/store/checksum.h"
 
 namespace fairlead::backup {
 namespace {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/backup_key/key.h"
-#include "base/retention.h"
-#include "ctl/backup/store/location.h"
-#include "ctl/backup/format/manifest.h"
 #include "base/backup_reason.h"
+#include "base/retention.h"
+#include "ctl/backup/format/manifest.h"
+#include "ctl/backup/store/location.h"
 #include "ctl/backup/store/store.h"
 
 namespace fairlead::backup {

@@ -6,14 +6,14 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/backup_reason.h"
 #include "base/text.h"
 #include "ctl/backup/format/backups.h"
+#include "ctl/backup/format/selection.h"
 #include "ctl/backup/store/aws_protocol.h"
 #include "ctl/backup/store/checksum.h"
 #include "ctl/backup/store/file_store.h"
-#include "base/backup_reason.h"
 #include "ctl/backup/store/s3_error.h"
-#include "ctl/backup/format/selection.h"
 
 namespace fairlead::backup {
 namespace {
@@ -28,7 +28,7 @@ std::string snapshot_of(const std::string& content) {
   return pages + sha.digest();
 }
 
-class Archive : public testing::Test {
+class Backups : public testing::Test {
  protected:
   void SetUp() override {
     std::string name = testing::TempDir() + "backup.XXXXXX";
@@ -69,7 +69,7 @@ class Archive : public testing::Test {
   const Key key_{std::string(32, 'k')};
 };
 
-TEST_F(Archive, SavesAndFindsAndNeverOverwrites) {
+TEST_F(Backups, SavesAndFindsAndNeverOverwrites) {
   Result<Backup> one = save(kNow, "one", key_);
   ASSERT_TRUE(one.is_ok()) << one.status().to_string();
   EXPECT_EQ(path(*one), root_ + "/all/prod/20261221T000000Z-r7.db.zst.enc");
@@ -90,7 +90,7 @@ TEST_F(Archive, SavesAndFindsAndNeverOverwrites) {
   EXPECT_EQ(read(*one, Key{std::string(32, 'x')}), Reason::kWrongKey);
 }
 
-TEST_F(Archive, AFailedSaveLeavesNothing) {
+TEST_F(Backups, AFailedSaveLeavesNothing) {
   Manifest metadata;
   metadata.name = "prod";
   Result<Backup> broken = save_backup(store(), location_.dir(), metadata, {}, [&](Sink& to) {
@@ -135,7 +135,7 @@ class OverwritingStore : public FileStore {
   };
 };
 
-TEST_F(Archive, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
+TEST_F(Backups, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
   OverwritingStore bucket;
   const Manifest metadata{.name = "prod", .revision = 7, .created = kNow};
   Backup faster;
@@ -148,7 +148,7 @@ TEST_F(Archive, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
   EXPECT_TRUE(read_backup(bucket, faster, {}, discard).is_ok());
 }
 
-TEST_F(Archive, ASaveThatWasReplacedDoesNotRemoveTheOther) {
+TEST_F(Backups, ASaveThatWasReplacedDoesNotRemoveTheOther) {
   OverwritingStore bucket;
   const Manifest metadata{.name = "prod", .revision = 7, .created = kNow};
   Backup other;
@@ -162,7 +162,7 @@ TEST_F(Archive, ASaveThatWasReplacedDoesNotRemoveTheOther) {
   EXPECT_TRUE(read_backup(bucket, other, {}, discard).is_ok());
 }
 
-TEST_F(Archive, DamageIsFound) {
+TEST_F(Backups, DamageIsFound) {
   for (const std::optional<Key>& key : {std::optional<Key>(), std::optional(key_)}) {
     Result<Backup> b = save(kNow + (key ? 1 : 0), "content", key);
     ASSERT_TRUE(b.is_ok());
@@ -187,7 +187,7 @@ TEST_F(Archive, DamageIsFound) {
   }
 }
 
-TEST_F(Archive, ChoosesTheNewestOfAName) {
+TEST_F(Backups, ChoosesTheNewestOfAName) {
   EXPECT_EQ(reason_of(choose_backup(location_, "").status()), Reason::kNotFound);
   ASSERT_TRUE(save(kNow).is_ok());
   Result<Backup> newest = save(kNow + 5);
@@ -203,7 +203,7 @@ TEST_F(Archive, ChoosesTheNewestOfAName) {
   EXPECT_NE(choose_backup(location_, "prod")->object, newest->object);
 }
 
-TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
+TEST_F(Backups, PrunesOneNameAndInterruptedSaves) {
   for (int64_t i = 0; i < 5; i++) ASSERT_TRUE(save(kNow - i * kDaySeconds).is_ok());
   ASSERT_TRUE(save(kNow - 99 * kDaySeconds, "x", {}, "test").is_ok());
   const std::string dir = root_ + "/all/prod/";
@@ -232,7 +232,7 @@ TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
   EXPECT_EQ(list_backups(store(), location_.dir())->size(), 2U);  // the newest, and that of another name
 }
 
-TEST_F(Archive, PruningLeavesFoldersBelowAlone) {
+TEST_F(Backups, PruningLeavesFoldersBelowAlone) {
   const Result<Backup> own = save(kNow - kDaySeconds);
   const std::string dir = location_.dir();
   location_.name += "/prod";

@@ -1,10 +1,10 @@
 #include "ctl/backup/format/block.h"
 
 #include "base/codec.h"
-#include "ctl/backup/store/checksum.h"
 #include "ctl/backup/format/cipher.h"
 #include "ctl/backup/format/compress.h"
 #include "ctl/backup/format/unpack.h"
+#include "ctl/backup/store/checksum.h"
 
 namespace fairlead::archive {
 

@@ -13,6 +13,7 @@ namespace fairlead::archive {
 namespace {
 
 constexpr std::string_view kFileSuffix = ".changes";
+constexpr std::string_view kDemotedMarker = "demoted-t", kDisputedMarker = "disputed";
 constexpr int64_t kShortInterruptionMs = 60'000;
 constexpr int kListingsMax = 3;  // A listing can miss both a merged file and its parts.
 
@@ -41,6 +42,16 @@ std::optional<Generation> parse_generation_dir(const std::string& dir) {
                      parse_integer<uint64_t>(backup::base_name(dir.substr(0, dash))).value_or(0),
                      parse_integer<uint64_t>(dir.substr(dash + 1, dir.size() - dash - 2), 16).value_or(0)};
   return generation_dir(g.root, g.number, g.timeline) == dir ? std::optional(g) : std::nullopt;
+}
+
+void add_marker(Generation& generation, const std::string& object) {
+  const std::string name = backup::base_name(object);
+  const std::optional<int64_t> demoted_ms =
+      name.starts_with(kDemotedMarker) ? parse_integer<int64_t>(name.substr(kDemotedMarker.size())) : std::nullopt;
+  if (!demoted_ms && name != kDisputedMarker) return;
+  generation.markers.push_back(object);
+  generation.demoted_ms = std::max(generation.demoted_ms, demoted_ms.value_or(0));
+  generation.disputed = generation.disputed || !demoted_ms;
 }
 
 Result<Block> take_expected_block(std::string_view& bytes, const Generation& generation, const File& file,
@@ -89,7 +100,7 @@ int64_t Generation::oldest_revision() const {
   return oldest == 0 ? first_revision() : std::min(oldest, first_revision());
 }
 
-state::Ancestry Generation::ancestry() const {
+Ancestry Generation::ancestry() const {
   for (auto file = files.rbegin(); file != files.rend(); ++file)
     if (!file->ancestry.empty()) return file->ancestry;
   return {{.id = timeline}};
@@ -144,10 +155,21 @@ bool outlasts(const Generation& before, const Generation& next) {
   return before.last_revision() > next.last_revision() || (before.last_revision() == next.last_revision() && same_key);
 }
 
-Status write_timeline_record(backup::Store& store, const std::string& root, const state::Ancestry& ancestry) {
+Status write_timeline_record(backup::Store& store, const std::string& root, const Ancestry& ancestry) {
   const Status status =
-      write_object(store, root + "timelines/" + hex(ancestry.back().id) + ".json", backup::timeline_to_json(ancestry));
+      write_object(store, root + "timelines/" + hex(ancestry.timeline()) + ".json", backup::timeline_to_json(ancestry));
   return status.code() == Code::kAlreadyExists ? Status() : status;
+}
+
+Status write_demotion(backup::Store& store, const Generation& generation, int64_t now_ms) {
+  if (generation.demoted_ms != 0 && generation.demoted_ms >= generation.last_ms()) return {};
+  const std::string name = std::string(kDemotedMarker) + std::to_string(std::max(now_ms, generation.last_ms()));
+  return write_object(store, generation.dir + name, "The cluster was demoted. Its successor may have later writes.\n");
+}
+
+Status write_dispute(backup::Store& store, const Generation& generation) {
+  return write_object(store, generation.dir + std::string(kDisputedMarker),
+                      "Another archiver has seen a primary with the same timeline, but with other data.\n");
 }
 
 Status select_archive(Listing& listing, const std::string& name) {
@@ -192,6 +214,8 @@ Result<Listing> Catalog::list_once(const std::string& dir) {
   for (const backup::Object& object : objects) {
     const std::optional<Generation> generation = parse_generation_dir(backup::dir_of(object.name));
     if (!generation) RETURN_IF_ERROR(add_record(object, listing));
+    // Markers sort after the change files, whose names begin with a digit.
+    if (generation && !all.empty() && all.back().dir == generation->dir) add_marker(all.back(), object.name);
     if (!generation || (!object.unreadable && !parse_file_name(object.name))) continue;
     if (all.empty() || all.back().dir != generation->dir) all.push_back(*generation);
     all.back().objects.push_back(object);
@@ -225,8 +249,8 @@ Status Catalog::add_record(const backup::Object& object, Listing& listing) {
     const Result<std::string> text = read_object(store_, object.name);
     if (backup::reason_of(text.status()) == Reason::kUnreachable) return text.status();
     if (text.code() == Code::kNotFound) return {};
-    const Result<state::Ancestry> ancestry = text.is_ok() ? backup::parse_timeline(*text) : text.status();
-    if (!ancestry.is_ok() || state::timeline_of(*ancestry) != *timeline) {
+    const Result<Ancestry> ancestry = text.is_ok() ? backup::parse_timeline(*text) : text.status();
+    if (!ancestry.is_ok() || ancestry->timeline() != *timeline) {
       listing.unreadable.push_back(object.name);
       return {};
     }
@@ -289,7 +313,10 @@ Result<File> Catalog::inspect(const Generation& generation, File file, const bac
                       h.key_id,
                       h.position.oldest_revision(),
                       replicator::ancestry_of(h.position),
-                      h.position.epoch()};
+                      h.position.epoch(),
+                      h.position.keys(),
+                      h.position.users(),
+                      h.position.has_v2_writes()};
 }
 
 // Returns the longest file that has the next block and is not known to be damaged.
@@ -353,6 +380,10 @@ Status Cursor::read_to(uint64_t last, const Visitor& visit) {
     ASSIGN_OR_RETURN(more, read_file(bounded));
   }
   return {};
+}
+
+Status verify_checksums(Catalog& catalog, const Generation& generation) {
+  return Cursor(catalog, generation, 1).read_to(generation.files.back().last, [](const Block&) { return true; });
 }
 
 Result<Header> continuation(Catalog& catalog, const Generation& generation) {

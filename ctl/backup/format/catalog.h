@@ -22,8 +22,10 @@ struct File {
   // These come from the header, so the name of a merged file does not have them. The newest file is never merged.
   std::string key_id = {};
   int64_t oldest_revision = 0;
-  state::Ancestry ancestry = {};
+  Ancestry ancestry = {};
   uint64_t epoch = 0;  // how often the source was restored or replaced without getting a new timeline
+  uint64_t keys = 0, users = 0;
+  bool has_v2_writes = false;
 };
 
 struct Generation {
@@ -33,10 +35,14 @@ struct Generation {
   std::vector<File> files = {};              // consecutive from block 1
   Status problem = {};                       // why the chain ends before the last object: damage, or a failed read
   std::vector<std::string> redundant = {};   // objects whose blocks are also in a merged file
-  std::vector<backup::Object> objects = {};  // all of them
+  std::vector<backup::Object> objects = {};  // all change files
+  // Markers are small objects whose names say what an archiver has seen.
+  std::vector<std::string> markers = {};
+  int64_t demoted_ms = 0;  // when the source was last seen demoted, or 0
+  bool disputed = false;   // A primary with the same timeline had other data.
 
   std::string name() const { return backup::base_name(root.substr(0, root.size() - 1)); }
-  state::Ancestry ancestry() const;
+  Ancestry ancestry() const;
   const File* base() const;  // Returns the file that completes the base backup, or null.
   // These describe the recoverable window, and need a base.
   int64_t first_revision() const { return base()->first_revision; }
@@ -55,10 +61,14 @@ struct Generation {
 // PREFIX/NAME/timelines/<timeline>.json
 struct TimelineRecord {
   std::string root, name;
-  state::Ancestry ancestry;
+  Ancestry ancestry;
   int64_t stored_at = 0;
 };
-Status write_timeline_record(backup::Store& store, const std::string& root, const state::Ancestry& ancestry);
+Status write_timeline_record(backup::Store& store, const std::string& root, const Ancestry& ancestry);
+
+// These write markers. The first does nothing if the generation has no point since its last demotion.
+Status write_demotion(backup::Store& store, const Generation& generation, int64_t now_ms);
+Status write_dispute(backup::Store& store, const Generation& generation);
 
 struct Listing {
   std::vector<Generation> generations;  // oldest first; of several archives, the most recently written is last
@@ -125,6 +135,8 @@ class Cursor {
   Status damage_;                  // of the last of those
   std::string previous_;
 };
+
+Status verify_checksums(Catalog& catalog, const Generation& generation);  // It needs no key.
 
 // Returns the header that the generation's next block starts from.
 Result<Header> continuation(Catalog& catalog, const Generation& generation);

@@ -6,9 +6,9 @@
 #include <array>
 #include <string>
 
+#include "base/backup_reason.h"
 #include "base/text.h"
 #include "ctl/backup/store/checksum.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

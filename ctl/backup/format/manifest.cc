@@ -4,10 +4,10 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "base/backup_reason.h"
 #include "base/text.h"
 #include "base/time.h"
 #include "ctl/backup/store/store.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {
@@ -16,11 +16,11 @@ using Json = nlohmann::ordered_json;
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-Json ancestry_json(const state::Ancestry& ancestry) {
+Json ancestry_json(const Ancestry& ancestry) {
   Json list = Json::array();
-  for (const state::Branch& b : ancestry)
+  for (const Branch& b : ancestry.branches())
     list.push_back({{"timeline", hex(b.id)},
-                    {"origin", std::string(state::origin_name(b.origin))},
+                    {"origin", std::string(origin_name(b.origin))},
                     {"branchRevision", b.branch_revision},
                     {"startRevision", b.start_revision},
                     {"beganMillis", b.began_ms}});
@@ -28,23 +28,22 @@ Json ancestry_json(const state::Ancestry& ancestry) {
 }
 
 // Throws if a field is missing.
-state::Ancestry parse_ancestry(const Json& list) {
-  state::Ancestry ancestry;
+Ancestry parse_ancestry(const Json& list) {
+  Ancestry ancestry;
   for (const Json& b : list)
-    state::add_branch(ancestry,
-                      {std::stoull(b.at("timeline").get<std::string>(), nullptr, 16),
-                       state::parse_origin(b.at("origin").get<std::string>()), b.at("branchRevision").get<int64_t>(),
-                       b.at("startRevision").get<int64_t>(), b.at("beganMillis").get<int64_t>()});
+    ancestry.add({std::stoull(b.at("timeline").get<std::string>(), nullptr, 16),
+                  parse_origin(b.at("origin").get<std::string>()), b.at("branchRevision").get<int64_t>(),
+                  b.at("startRevision").get<int64_t>(), b.at("beganMillis").get<int64_t>()});
   return ancestry;
 }
 
 }  // namespace
 
-std::string timeline_to_json(const state::Ancestry& ancestry) {
+std::string timeline_to_json(const Ancestry& ancestry) {
   return Json{{"format", kManifestFormat}, {"ancestry", ancestry_json(ancestry)}}.dump(2) + "\n";
 }
 
-Result<state::Ancestry> parse_timeline(std::string_view text) {
+Result<Ancestry> parse_timeline(std::string_view text) {
   try {
     const Json json = Json::parse(text);
     if (json.at("format") != kManifestFormat) return failure(Reason::kUnsupported, "a later release wrote it");
@@ -67,10 +66,14 @@ std::string to_json(const Manifest& m) {
   if (!m.encryption.empty()) json["encryption"] = {{"method", m.encryption}, {"keyID", m.key_id}};
   if (!m.note.empty()) json["note"] = m.note;
   if (!m.ancestry.empty())
-    json.update({{"timeline", hex(m.ancestry.back().id)},
-                 {"primary", m.primary},
+    json.update({{"timeline", hex(m.ancestry.timeline())},
+                 {"primary", m.confirmed},
                  {"createdMillis", m.created_millis},
                  {"ancestry", ancestry_json(m.ancestry)}});
+  if (!m.confirmed) json["primary"] = false;
+  if (m.keys != 0) json["keys"] = m.keys;
+  if (m.users != 0) json["users"] = m.users;
+  if (m.has_v2_writes) json["v2Writes"] = true;
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
@@ -94,9 +97,12 @@ Result<Manifest> parse_manifest(std::string_view text) {
     m.object_sha256 = json.at("object").at("sha256").get<std::string>();
     m.compression = json.at("compression").get<std::string>();
     m.note = json.value("note", "").substr(0, kNoteBytesMax);
+    m.confirmed = json.value("primary", true);
+    m.keys = json.value("keys", uint64_t{0});
+    m.users = json.value("users", uint64_t{0});
+    m.has_v2_writes = json.value("v2Writes", false);
     if (json.contains("ancestry")) {
       m.ancestry = parse_ancestry(json.at("ancestry"));
-      m.primary = json.at("primary").get<bool>();
       m.created_millis = json.at("createdMillis").get<int64_t>();
     }
     if (json.contains("encryption")) {

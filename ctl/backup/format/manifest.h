@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "server/state/ancestry.h"
+#include "base/timeline/ancestry.h"
 
 namespace fairlead::backup {
 
@@ -25,8 +25,11 @@ struct Manifest {
   int64_t revision = 0;        // the snapshot is at this revision or a slightly later one
   int64_t created = 0;         // Unix seconds
   int64_t created_millis = 0;  // within that second
-  state::Ancestry ancestry;    // empty for etcd, and below feature level 8
-  bool primary = true;         // the role of the cluster
+  Ancestry ancestry;           // empty for etcd, and below feature level 8
+  bool confirmed = true;       // A quorum of a primary has confirmed the revision. The field is called "primary".
+  // What the cluster had. These are 0 for etcd and for earlier releases.
+  uint64_t keys = 0, users = 0;
+  bool has_v2_writes = false;
   std::string server_version;
   uint64_t snapshot_bytes = 0;  // before compression and encryption
   std::string snapshot_sha256;  // hashes are in hex
@@ -43,8 +46,8 @@ std::string to_json(const Manifest& manifest);
 Result<Manifest> parse_manifest(std::string_view text);
 
 // The record of a timeline, which an archiver writes before its first base backup. Errors are those of parse_manifest().
-std::string timeline_to_json(const state::Ancestry& ancestry);
-Result<state::Ancestry> parse_timeline(std::string_view text);
+std::string timeline_to_json(const Ancestry& ancestry);
+Result<Ancestry> parse_timeline(std::string_view text);
 
 std::string object_name(const Manifest& manifest);  // returns the snapshot's name without "PREFIX/NAME/"
 bool is_object_name(std::string_view name);         // whether object_name() can return this name

@@ -66,10 +66,8 @@ Status outside_windows(const std::vector<Generation>& all, const Goal& goal) {
                                      : "the latest point";
   if (goal.timeline != 0) what += " of timeline " + hex(goal.timeline);
   const bool recent = damage.empty() && goal.time_ms > all.back().last_ms();
-  return failure(
-      reason,
-      damage + what + " is outside the recoverable windows:" + windows +
-          (recent ? "\nWithout writes, the window advances once a minute. Omit the time for the latest point" : ""));
+  return failure(reason, damage + what + " is outside the recoverable windows:" + windows +
+                             (recent ? "\nWithout writes, the window advances once a minute" : ""));
 }
 
 struct KeyState {
@@ -154,7 +152,7 @@ Result<Replay> Replay::open(Catalog& catalog, const std::vector<Generation>& all
       };
       if (is_ambiguous(*chosen, g, goal) && std::ranges::none_of(all, supersedes))
         return invalid_argument(
-            "several histories match; choose one with --timeline, or use its directory as the URL:\n  " +
+            "several histories match; choose one with --timeline, or pass the URL of its directory:\n  " +
             chosen->window() + "\n  " + g.window());
       if (goal.is_latest() && outlasts(*chosen, g) && (chosen->problem.is_ok() || goal.skip_damaged)) {
         // It may have been replaced because of damage that a listing does not show.

@@ -4,8 +4,8 @@
 #include <charconv>
 #include <set>
 
-#include "base/join.h"
 #include "base/backup_reason.h"
+#include "base/join.h"
 #include "ctl/backup/format/unpack.h"
 
 namespace fairlead::backup {

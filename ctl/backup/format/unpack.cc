@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
+#include "base/backup_reason.h"
 #include "ctl/backup/format/cipher.h"
 #include "ctl/backup/format/compress.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

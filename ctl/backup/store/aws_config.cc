@@ -7,10 +7,10 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/backup_reason.h"
 #include "base/text.h"
 #include "base/text_file.h"
 #include "base/url.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

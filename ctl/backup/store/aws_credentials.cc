@@ -7,12 +7,12 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "base/backup_reason.h"
 #include "base/http/client.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "ctl/backup/store/aws_config.h"
 #include "ctl/backup/store/aws_protocol.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

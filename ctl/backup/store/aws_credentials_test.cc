@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "ctl/backup/store/aws_protocol.h"
 #include "base/backup_reason.h"
+#include "ctl/backup/store/aws_protocol.h"
 
 namespace fairlead::backup {
 namespace {

@@ -1,8 +1,8 @@
 #include "ctl/backup/store/aws_protocol.h"
 
+#include "base/backup_reason.h"
 #include "base/http/client.h"
 #include "base/time.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 

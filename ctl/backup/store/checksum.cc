@@ -2,9 +2,9 @@
 
 #include <array>
 
+#include "base/backup_reason.h"
 #include "base/text.h"
 #include "base/units.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

@@ -12,8 +12,8 @@
 #include <random>
 #include <set>
 
-#include "base/os/write_back.h"
 #include "base/backup_reason.h"
+#include "base/os/write_back.h"
 
 namespace fairlead::backup {
 namespace {

@@ -7,10 +7,10 @@
 #include <filesystem>
 #include <initializer_list>
 
+#include "base/backup_reason.h"
 #include "ctl/backup/store/aws_config.h"
 #include "ctl/backup/store/aws_protocol.h"
 #include "ctl/backup/store/file_store.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "base/backup_reason.h"
 #include "base/time.h"
 #include "ctl/backup/store/aws_protocol.h"
-#include "base/backup_reason.h"
 
 namespace fairlead::backup {
 namespace {

@@ -12,12 +12,13 @@
 #include <utility>
 
 #include "base/backoff.h"
+#include "base/backup_reason.h"
 #include "base/http/client.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "ctl/backup/store/aws_config.h"
 #include "ctl/backup/store/aws_protocol.h"
 #include "ctl/backup/store/checksum.h"
-#include "base/backup_reason.h"
 #include "ctl/backup/store/s3_error.h"
 
 namespace fairlead::backup {
@@ -51,6 +52,22 @@ bool success(const http::Response& r) {
 // This is not kDamaged, which would make a restore skip a good backup for an older one.
 Status protocol_error(const std::string& what) {
   return failure(Reason::kUnsupported, "the object store " + what + ". Check the store and any proxy in front of it");
+}
+
+// A login page or a web server's default page has status 200 too. None of our objects begins like one.
+bool is_web_page(const http::Response& reply) {
+  const std::string start = lower_case(std::string(trimmed(std::string_view(reply.body).substr(0, 256))));
+  return reply.status == 200 && (start.starts_with("<!doctype html") || start.starts_with("<html"));
+}
+
+// Some stores give the root element another name, but then have one of these children. Text that is not
+// well-formed may have been cut off.
+bool is_listing(std::string_view body) {
+  pugi::xml_document xml;
+  if (!xml.load_buffer(body.data(), body.size())) return false;
+  const pugi::xml_node root = xml.document_element();
+  return std::string_view(root.name()) == "ListBucketResult" || !root.child("KeyCount").empty() ||
+         !root.child("Contents").empty();
 }
 
 }  // namespace
@@ -111,6 +128,7 @@ Result<S3Store::Outcome> S3Store::send_with_retries(const Call& call) {
     const bool last = number == kTries;
     Status error = reply.status();
     if (reply.is_ok()) {
+      if (is_web_page(*reply)) return protocol_error("answered a request for " + url(call.name) + " with a web page");
       const bool is_content = call.reply_bytes > 0 && reply->status < 300;  // it may look like an error
       if (last || is_content || success(*reply)) return Outcome{std::move(*reply), retried};
       const Result<bool> adapted = adapt_to(*reply);
@@ -177,6 +195,9 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   ASSIGN_OR_RETURN(const Outcome outcome,
                    send_checked({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
                                           "&prefix=" + percent_encode(prefix)}));
+  if (!is_listing(outcome.reply.body))
+    return protocol_error("did not answer with a listing of " + url(prefix) +
+                          ", so --s3-endpoint or --s3-addressing-style may be wrong");
   bucket_exists_ = true;
   std::vector<Object> out;
   const pugi::xml_document xml = parse_xml(outcome.reply.body);

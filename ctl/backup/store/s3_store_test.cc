@@ -108,6 +108,20 @@ TEST(S3List, RefusesATokenThatRepeats) {
   EXPECT_TRUE(is_unsupported(list_from({one, two, one}).status(), "repeated"));
 }
 
+TEST(S3List, AcceptsOnlyAListing) {
+  for (const char* body : {"", "ok", "{}", "<ListAllMyBucketsResult><Buckets/></ListAllMyBucketsResult>",
+                           "<ListBucketResult><Contents><Key>a</Key></Contents>", "\n<!DOCTYPE html><p>Sign in"})
+    EXPECT_TRUE(is_unsupported(list_from({reply("200 OK", body)}).status(), "Check the store")) << body;
+  for (const char* body : {"<ListBucketResult/>", "<ListObjectsV2Output><KeyCount>0</KeyCount></ListObjectsV2Output>"})
+    EXPECT_TRUE(list_from({reply("200 OK", body)}).is_ok()) << body;
+}
+
+TEST(S3Store, AWebPageIsNeitherAnObjectNorADeletion) {
+  const std::string login = reply("200 OK", "<html><body>Sign in</body></html>");
+  EXPECT_TRUE(is_unsupported(get_from({login}), "web page"));
+  EXPECT_TRUE(is_unsupported(ScriptedBucket({login}).store().remove("a"), "web page"));
+}
+
 TEST(S3Find, NeedsNoToken) {
   const auto found = ScriptedBucket({truncated_page("a", "")}).store().find("a");
   ASSERT_TRUE(found.is_ok());

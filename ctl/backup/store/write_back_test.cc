@@ -8,8 +8,8 @@
 #include <filesystem>
 #include <set>
 
-#include "ctl/backup/store/file_store.h"
 #include "base/backup_reason.h"
+#include "ctl/backup/store/file_store.h"
 
 namespace {
 

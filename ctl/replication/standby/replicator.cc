@@ -23,16 +23,15 @@ Status with_advice(const Status& divergence) {
 }
 
 // Returns the timeline with which a forced promotion has replaced `old`. The ancestry also shows it after a restore.
-std::optional<state::Branch> forced_successor(uint64_t old, const ClusterStatus& other) {
+std::optional<Branch> forced_successor(uint64_t old, const ClusterStatus& other) {
   if (const fairleadpb::Timeline* next = successor_of(old, other))
-    return next->forced() ? std::optional(state::Branch{next->id(), {}, next->branch_revision()}) : std::nullopt;
-  const state::Ancestry line = ancestry_of(other);
-  const auto parent = std::ranges::find(line, old, &state::Branch::id);
-  if (line.end() - parent < 2 || parent[1].origin != state::Origin::kForcedPromotion) return std::nullopt;
-  return parent[1];
+    return next->forced() ? std::optional(Branch{next->id(), {}, next->branch_revision()}) : std::nullopt;
+  const Ancestry line = ancestry_of(other);
+  const Branch* next = line.replacement_of(old);
+  return next != nullptr && next->origin == Origin::kForcedPromotion ? std::optional(*next) : std::nullopt;
 }
 
-std::optional<state::Branch> replacement_of(const ClusterStatus& old, const ClusterStatus& other) {
+std::optional<Branch> replacement_of(const ClusterStatus& old, const ClusterStatus& other) {
   return old.role() == ClusterStatus::PRIMARY ? forced_successor(timeline_of(old), other) : std::nullopt;
 }
 
@@ -59,12 +58,12 @@ Status Replicator::run() {
 
 // Returns whether the source was demoted. Fails, so that it is called again, while the former primary can still return.
 Result<bool> Replicator::fence_after_forced_promotion() {
-  const std::optional<state::Branch> next = forced_successor(followed_, target());
+  const std::optional<Branch> next = forced_successor(followed_, target());
   if (!next) return false;
   RETURN_IF_ERROR(read_source());
   const bool is_same = timeline_of(source_status_) == followed_;
   if (is_same) RETURN_IF_ERROR(demote_source());
-  const bool has_followed = std::ranges::count(ancestry_of(source_status_), next->id, &state::Branch::id) > 0;
+  const bool has_followed = ancestry_of(source_status_).includes(next->id);
   if (is_same ? source_status_.revision() < next->branch_revision
               : source_status_.role() == ClusterStatus::PRIMARY && !has_followed)
     return unavailable(
@@ -88,8 +87,8 @@ Status Replicator::run_once() {
     ASSIGN_OR_RETURN(fenced, fence_after_forced_promotion());
     if (!fenced && forced_successor(followed_, target())) RETURN_IF_ERROR(check_not_promoted());
   }
-  env_.log(is_drill(target()) ? "the target was promoted for a drill; replication has finished"
-                              : "the target was promoted; replication has finished");
+  env_.log(has_test_data(target()) ? "the target was promoted for a drill; replication has finished"
+                                   : "the target was promoted; replication has finished");
   return {};
 }
 
@@ -105,9 +104,10 @@ Status Replicator::check_not_promoted() const {
   if (replacement_of(target(), source_status_) && source_status_.role() == ClusterStatus::PRIMARY)
     return two_primaries("target", "source", options_.demote_target);
   if (target().role() != ClusterStatus::PRIMARY) return {};
-  if (is_drill(target()))
+  if (has_test_data(target()))
     return failed_precondition(
-        "the target was promoted for a drill. To make it a standby again, start it with empty data directories");
+        "the target was promoted for a drill. To make it a standby again, start it with empty data directories and "
+        "--fairlead-start-as-standby");
   const fairleadpb::Timeline* next = successor_of(timeline_of(source_status_), target());
   if (next == nullptr) return {};
   return failed_precondition(
@@ -134,8 +134,8 @@ Status Replicator::fence() {
     if (source_status_.role() != ClusterStatus::PRIMARY) return {};
     if (target().role() != ClusterStatus::PRIMARY)
       return failed_precondition("the source was not demoted, because the target has not replaced it");
-    if (is_drill(target()) || replacement_of(target(), source_status_)) return check_not_promoted();
-    if (is_drill(source_status_))
+    if (has_test_data(target()) || replacement_of(target(), source_status_)) return check_not_promoted();
+    if (has_test_data(source_status_))
       return failed_precondition("the source is a copy from a drill, which the target has not replaced");
     return unavailable("the source is a primary with another history: stop it, or recreate it as a standby");
   });
@@ -168,7 +168,7 @@ Status Replicator::wait_for_other_replicator() {
 }
 
 Status Replicator::demote_source() {
-  const std::optional<state::Branch> next = replacement_of(source_status_, target());
+  const std::optional<Branch> next = replacement_of(source_status_, target());
   if (!next || PLANTED(kOldPrimaryStays)) return {};
   RoleRequest request = role_request(RoleRequest::DEMOTE, source_status_, next->id);
   request.set_target(target().instance() != 0 ? target().instance() : next->id);  // A restored cluster has no instance.
@@ -182,12 +182,27 @@ Status Replicator::demote_source() {
   return {};
 }
 
+// After the source has restarted empty, the target may have the only copy of the data.
+Status Replicator::check_source_has_timeline() const {
+  const auto is_followed = [&](const fairleadpb::Timeline& t) { return t.id() == timeline_of(target()); };
+  const bool has_copy = !target().seeding() || target().complete_revision() != 0;
+  if (target().role() == ClusterStatus::PRIMARY || !has_copy || PLANTED(kTimelineIgnored) ||
+      std::ranges::any_of(source_status_.timelines(), is_followed))
+    return {};
+  return with_advice(failed_precondition(
+      "the target was not copied from this source, or the source was restored or "
+      "replaced, so the target may have the only copy of the data. The source is at "
+      "revision " +
+      std::to_string(source_status_.revision()) + ", and the target at " + std::to_string(target().revision())));
+}
+
 Status Replicator::check_pair() {
   const ClusterStatus& source = source_status_;
   if (source.instance() != 0 && source.instance() == target().instance())
     return failed_precondition("the source and the target are the same cluster");
   if (source.role() == ClusterStatus::STANDBY)
     return failed_precondition("the source is a standby: check that the source and the target are not swapped");
+  RETURN_IF_ERROR(check_source_has_timeline());
   if (target().role() == ClusterStatus::STANDBY && timeline_of(source) == timeline_of(target()))
     RETURN_IF_ERROR(with_advice(Position{target().revision(), 0, target().source_index()}.check_source(source)));
   const uint64_t quota = target().quota_bytes();
@@ -212,6 +227,7 @@ Status Replicator::follow(RoleRequest::Action action, bool dry_run) {
 
 Status Replicator::attach_and_copy(bool until_consistent) {
   if (source_status_.timelines().empty()) {
+    RETURN_IF_ERROR(check_source_has_timeline());
     ASSIGN_OR_RETURN(source_status_,
                      source_.change_role(role_request(RoleRequest::START_TIMELINE, source_status_, env_.random())));
     RETURN_IF_ERROR(target_.refresh());

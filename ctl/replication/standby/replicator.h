@@ -45,6 +45,7 @@ class Replicator {
   Status read_source();
   Status demote_source();
   Status check_not_promoted() const;
+  Status check_source_has_timeline() const;
   Status check_pair();
   Status follow(RoleRequest::Action action, bool dry_run = false);
   Status attach_and_copy(bool until_consistent);

@@ -37,8 +37,8 @@ Status Switchover::check_finished(const ClusterStatus& target) {
     return failed_precondition(
         "the target is not a standby: check that the endpoints are not swapped, and run 'replicate' first");
   if (timeline_of(target) == id_) return {};
-  if (const state::Origin origin = ancestry_of(target).back().origin; origin != state::Origin::kSwitchover)
-    return failed_precondition("the target is already a primary after a " + std::string(state::origin_name(origin)));
+  if (const Origin origin = ancestry_of(target).own().origin; origin != Origin::kSwitchover)
+    return failed_precondition("the target is already a primary after a " + std::string(origin_name(origin)));
   const uint64_t replaced = target.timelines(target.timelines_size() - 2).id();
   const Result<ClusterStatus> source = source_.status();
   if (is_retryable(source.status())) {

@@ -20,7 +20,8 @@ Answer is_live_source(const ClusterStatus& source, const ClusterStatus& standby,
     return Answer::unknown(endpoint + " has handed over to another cluster, which may be the primary");
   }
   if (source.gated() && !has_moved_on) return Answer::no("");
-  if (source.revision() <= 1 && standby.revision() > 1) return Answer::no(endpoint + " is an empty primary");
+  if (source.revision() <= 1 && !source.has_v2_writes() && (standby.revision() > 1 || standby.has_v2_writes()))
+    return Answer::no(endpoint + " is an empty primary");
   if (has_moved_on || (replicator::timeline_of(source) == timeline && source.revision() >= standby.revision()))
     return Answer::yes(endpoint);
   return Answer::unknown(endpoint +

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "ctl/stream/source.h"
 #include "ctl/stream/sources/connection.h"
 #include "ctl/stream/sources/stop_monitor.h"
-#include "ctl/stream/source.h"
 
 namespace fairlead::ctl {
 

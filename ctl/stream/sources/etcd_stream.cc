@@ -81,6 +81,7 @@ class EtcdSource::Stream {
     chunk.source_revision = head_;
     chunk.time_ms = head_at_;
     chunk.compact_revision = compacted_;
+    chunk.demoted = fenced_;
     return consume(chunk);
   }
 
@@ -190,6 +191,9 @@ class EtcdSource::Stream {
     RETURN_IF_ERROR(add_leases(chunk));
     ASSIGN_OR_RETURN(const auto member, etcd_.connection_.call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status",
                                                                                    pb::StatusRequest()));
+    // The errors include the alarms, one of which may be the fence.
+    ClusterStatus alarms;
+    fenced_ = !member.errors().empty() && etcd_.read_alarms(alarms).is_ok() && alarms.role() == ClusterStatus::DEMOTED;
     chunk.source_index = index_ = member.raftindex();
     next_poll_ = now() + std::max(kPollMs, now() - began);
     return {};
@@ -273,6 +277,7 @@ class EtcdSource::Stream {
   uint64_t index_ = 0;  // the source's Raft index at the last poll
   int64_t next_poll_ = 0;
   int64_t next_auth_poll_ = 0;
+  bool fenced_ = source_.role() == ClusterStatus::DEMOTED;
   bool stopped_ = false;  // The consumer has asked to stop.
   AuthVersion auth_;
   std::optional<AuthVersion> sent_auth_;

@@ -7,9 +7,9 @@
 #include <mutex>
 #include <thread>
 
+#include "ctl/stream/source.h"
 #include "ctl/stream/sources/connection.h"
 #include "ctl/stream/sources/spool.h"
-#include "ctl/stream/source.h"
 #include "server/mvcc/record.h"
 
 namespace fairlead::ctl {

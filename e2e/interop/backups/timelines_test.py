@@ -214,7 +214,7 @@ def test_a_restore_of_etcd_stops_a_follower_and_a_rollback(work):
     assert replicator.wait() != 0 and "restored or replaced" in replicator.log()
     assert copied(follower, "key") == "discarded"
     rollback = "rollback", "--prefix=key", f"--from-archive={archive.url}", archive.key_flag, "--to-rev=3", "--yes"
-    generation = etcd.ctl(*rollback, code=128).stderr.split()[-1]
+    generation = etcd.ctl(*rollback, code=128).stderr.splitlines()[-1].split()[0]
     archive.url = generation
     assert archive.restore("--to-rev=3")[0].get("key") == "discarded"
 

@@ -1,4 +1,4 @@
-// The lifecycle of a FairleadBackup: saving, an optional restore drill, and deletion on expiry. Each step is a Job.
+// The lifecycle of a FairleadBackup: saving, an optional restore test, and deletion on expiry. Each step is a Job.
 #include "operator/plan/backups/backups.h"
 
 #include <algorithm>
@@ -75,7 +75,7 @@ Step drill(const BackupsObserved& o, const Backup& b) {
     status.drill = job->state;
     return write(b, status,
                  {Progress::kFailed, "DrillFailed",
-                  "the snapshot was saved, but a test restore of it failed: " + job->state.message});
+                  "the snapshot was saved, but a restore test of it failed: " + job->state.message});
   }
   const Snapshot& found = job->snapshot;
   status.snapshot = found;

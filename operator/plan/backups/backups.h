@@ -26,7 +26,7 @@ inline constexpr TimeMs kExpiryRetryMs = 600'000;  // delay before retrying a fa
 
 struct BackupStatus {
   TaskState state;
-  TaskState drill;          // The result of the test restore; drill.reason is empty until it finishes.
+  TaskState drill;          // The result of the restore test; drill.reason is empty until it finishes.
   std::string cluster_uid;  // empty until the backup starts
   std::string store;        // S3 bucket or volume settings as JSON, which the planner does not parse
   std::optional<Snapshot> snapshot;
@@ -40,7 +40,7 @@ struct Backup : ObjectRef {
   std::string schedule;  // empty for a manual backup
   TimeMs due_ms = 0;     // scheduled time
   std::string store;     // If empty, the cluster's store is used.
-  bool drill = false;    // Verify the backup with a restore drill.
+  bool drill = false;    // Verify the backup with a restore test.
   BackupStatus status;
   std::string store_address;  // the S3 endpoint or PVC name from status.store; the snapshot's URL lacks this part
 };
@@ -63,7 +63,7 @@ struct ScheduleStatus {
   int64_t runs = 0;  // number of backups started
   int64_t backups_without_key = 0;
   std::optional<DrillResult> last_drill;
-  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown. `verified` is the last restore drill's result.
+  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown. `verified` is the last restore test's result.
   TaskState ready, last_backup, verified;
 
   bool operator==(const ScheduleStatus&) const = default;
@@ -82,7 +82,7 @@ struct Schedule : ObjectRef {
   bool has_store = false;  // The schedule has its own spec.store.
   Concurrency concurrency = Concurrency::kForbid;
   TimeMs deadline_ms = 0;   // 0 means no starting deadline.
-  int64_t drill_every = 0;  // Every nth backup gets a restore drill; 0 disables drills.
+  int64_t drill_every = 0;  // Every nth backup gets a restore test; 0 disables drills.
   std::optional<backup::Retention> retention;
   std::string missing;  // a Secret or PersistentVolumeClaim of the store that does not exist
   // The fingerprints of the keys in the store's Secret. It is not set if the store has no key, or the Secret cannot be read.

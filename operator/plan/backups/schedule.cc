@@ -45,7 +45,7 @@ class Scheduler {
     if (status_.last_backup.reason.empty())
       status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has finished yet"};
     if (status_.verified.reason.empty())
-      status_.verified = {Progress::kWaiting, "NoneYet", "no test restore of a backup has finished yet"};
+      status_.verified = {Progress::kWaiting, "NoneYet", "no restore test of a backup has finished yet"};
     status_.ready = begin_backup();
     for (const Backup* b : own_) {
       const TaskState& said = b->status.state;
@@ -203,7 +203,11 @@ class Scheduler {
   }
 
   // Only backups with the result `which` expire, so that an unverified backup cannot displace a verified one.
-  void apply_retention(const std::vector<const Backup*>& backups, Progress which) {
+  // A backup that is dated in the future is kept, and takes no place in any rule.
+  void apply_retention(std::vector<const Backup*> backups, Progress which) {
+    constexpr TimeMs kClockToleranceMs = 60'000;
+    std::erase_if(backups,
+                  [&](const Backup* b) { return b->status.snapshot->time_ms > o_.now_ms + kClockToleranceMs; });
     if (backups.empty()) return;
     std::vector<int64_t> times;
     for (const Backup* b : backups) times.push_back(b->status.snapshot->time_ms / 1000);

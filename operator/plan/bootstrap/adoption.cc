@@ -82,7 +82,7 @@ Journal adopted_journal(const Round& r, const std::string& original_uid, std::ve
   journal.target = r.cluster.spec;
   read_target(r.o, members, journal.target);
   journal.secrets = journal.target.peers != Transport::kPlain;
-  journal.store_check.pending = true;
+  journal.store_search.pending = true;
   add_restore_ids(journal, r.o.earlier.restore_ids);
   for (const Volume& v : r.o.volumes)
     if (v.cluster_uid == original_uid) add_restore_ids(journal, v.labels.restore_ids);

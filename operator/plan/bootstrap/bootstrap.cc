@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "base/units.h"
+#include "operator/plan/data/candidates.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -95,8 +96,7 @@ void begin_journal(Round& r) {
   const int replicas = r.cluster.spec.replicas;
   if (replicas == 0) return r.block("", "ScaledToZero", "spec.replicas is 0, so no members are started", {}, false);
   if (r.cluster.spec.bootstrap.mode == BootstrapMode::kJoinExisting) return begin_takeover(r);
-  const bool looks_for_data = r.cluster.restores_earlier_data && !r.cluster.begins_with_restore;
-  if ((looks_for_data || volumes_continue_bootstrap(r.o)) && resume_on_volumes(r)) return;
+  if (handle_retained_volumes(r)) return;
   // Without the root password, the cluster would give every client full access. A standby gets its source's users.
   if (!r.o.auth.error.empty() && !r.cluster.starts_as_standby)
     return r.block("", "RootSecretUnusable", r.o.auth.error, {rule::kSpecIsLatched}, true);
@@ -105,14 +105,14 @@ void begin_journal(Round& r) {
   journal.token = r.cluster.name + (PLANTED(kOperatorTokenByName) ? "" : "-" + r.cluster.uid);
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
-  journal.store_check.pending = true;
+  journal.store_search.pending = true;
   for (const Volume& v : r.o.volumes) {
     if (v.labels.voters <= 0) continue;
-    if (r.cluster.begins_with_restore && !r.cluster.restores_volume) journal.store_check.unused_volume = v.name;
+    if (r.cluster.begins_with_restore && !r.cluster.restores_volume)
+      journal.candidates[Candidate::kVolume].location = v.name;
     if (!continues_earlier_data(r.cluster)) add_restore_ids(journal, v.labels.restore_ids);
   }
-  if (r.cluster.source == SourceKind::kCluster || r.cluster.begins_with_restore ||
-      (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
+  if (r.cluster.source == SourceKind::kCluster || data_choice(r.o) == DataChoice::kRestore) {
     return r.write(std::move(journal), "BootstrapPlanned",
                    "recording the members' settings in the status before looking for data to restore",
                    {rule::kIntentBeforeEffect, rule::kSpecIsLatched});

@@ -5,7 +5,6 @@
 
 #include "base/units.h"
 #include "operator/plan/discovery_url.h"
-#include "operator/plan/registry_refusal.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -47,7 +46,7 @@ void check_url(Round& r) {
   const Registry& registry = r.o.registry;
   const std::string field = "spec.bootstrap.discovery.url", size = std::to_string(r.journal.members.size());
   const std::string remedy = "set a new URL for a cluster of size " + size;
-  if (registry.error == kOthersRegistered) {
+  if (registry.full) {
     r.block("", "DiscoveryFull",
             registry.error + " at " + field + ": " +
                 (any_member_started(r.journal) ? "recreate the FairleadCluster with a new URL" : remedy),
@@ -81,9 +80,9 @@ void prepare_registry(Round& r) {
                                             : "spec.bootstrap no longer uses the embedded discovery service");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
-  if (r.o.registry.error.starts_with(kDiscoveryAccessDenied)) {
-    return r.block("", "DiscoveryRefused", r.o.registry.error, {rule::kUnknownIsNotHealthy, rule::kSpecIsLatched},
-                   true);
+  if (r.o.registry.denied) {
+    return r.block("", "DiscoveryRefused", "the discovery service denied access to the token: " + r.o.registry.error,
+                   {rule::kUnknownIsNotHealthy, rule::kSpecIsLatched}, true);
   }
   if (is_discovery_url(bootstrap.token)) return check_url(r);
   if (bootstrap.endpoints.empty() && !registry_serves(r)) return;

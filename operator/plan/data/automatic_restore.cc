@@ -1,10 +1,10 @@
 // Creates FairleadRestores for a cluster that bootstraps from a snapshot, or that has lost all data and whose
-// spec.repair allows a restore. restore.cc runs them like those that users create.
+// spec.repair allows a restore. restore.cc runs them like those that users create. A cluster of a pair asks its source first.
 #include <algorithm>
 
 #include "base/planted.h"
+#include "operator/plan/data/candidates.h"
 #include "operator/plan/pairs/pair.h"
-#include "operator/plan/round.h"
 
 namespace fairlead::plan {
 namespace {
@@ -12,13 +12,7 @@ namespace {
 // Returns the name of the required restore, if any. The name changes with the spec, so a correction starts a new one.
 std::string required_restore(const Round& r) {
   const bool first = r.journal.members.empty();
-  if (hibernated(r.journal) || (!first && !(r.cluster.restores_total_loss && all_data_lost(r.o)))) return "";
-  if (r.cluster.source == SourceKind::kArchive && r.cluster.starts_as_standby && !r.cluster.begins_with_restore)
-    return "";
-  if (!first && source_is_primary(r.o)) return "";
-  // A cluster of a pair gets here even if it has nothing to restore from.
-  if (first && !r.cluster.begins_with_restore && !r.cluster.has_store && r.o.earlier.backup.empty()) return "";
-  if (first && !r.cluster.begins_with_restore && !r.cluster.restores_earlier_data) return "";
+  if (hibernated(r.journal) || (!first && !all_data_lost(r.o)) || data_choice(r.o) != DataChoice::kRestore) return "";
   return child_name(r.cluster.name, first ? "bootstrap" : "total-loss",
                     r.journal.token + "/" + std::to_string(r.cluster.generation));
 }
@@ -42,7 +36,34 @@ void retry(Round& r, const RestoreRequest& q) {
   r.wake_at(due);
 }
 
+// Returns true while the store is being read, which may have newer data than the source.
+bool look_for_lost_data(Round& r) {
+  if (store_is_unchecked(r.cluster)) {
+    if (!store_error(r.o).empty()) return false;
+    wait_for_pair(
+        r, {"", "CheckingStore", "all data is lost; looking for the newest backup", {rule::kAskSourceFirst}, false});
+    return true;
+  }
+  const Journal& journal = r.journal;
+  if (!r.cluster.has_store || !journal.cluster_id || journal.store_search.lost_cluster == journal.cluster_id)
+    return false;
+  Journal next = journal;
+  next.store_search.pending = true;
+  next.store_search.lost_cluster = journal.cluster_id;
+  next.candidates[Candidate::kLost] = {};
+  r.write(std::move(next), "CheckingStore", "all data is lost; looking for the newest backup",
+          {rule::kAskSourceFirst, rule::kEarlierDataIsReported});
+  return true;
+}
+
 }  // namespace
+
+void repair_pair_after_total_loss(Round& r) {
+  if (!has_source_cluster(r.o) || hibernated(r.journal) || !all_data_lost(r.o) || look_for_lost_data(r)) return;
+  if (data_choice(r.o) == DataChoice::kFollow && !r.journal.restore) return begin_reseed(r, nullptr);
+  const std::optional<Block> objection = objection_to_restore(r.o);
+  if (objection && (r.o.source.answered || r.cluster.restores_total_loss)) wait_for_pair(r, *objection);
+}
 
 // Members on unreachable nodes, in crash loops or on terminating volumes may still have data.
 bool all_data_lost(const Observed& o) {

@@ -101,7 +101,7 @@ void delete_old_requests(Round& r) {
     const std::vector<uint64_t>& timelines = r.o.replication.timelines;
     if (q.changes_role() && timelines.end() - std::ranges::find(timelines, q.timeline) < 2) continue;
     // The end of a drill returns the cluster to the timeline that the operation names.
-    if (q.kind == RequestKind::kDrill && (r.o.replication.is_drill() || r.journal.gate != Gate::kOpen)) continue;
+    if (q.kind == RequestKind::kDrill && (r.o.replication.is_test_data() || r.journal.gate != Gate::kOpen)) continue;
     if (q.kind == RequestKind::kReseed &&
         (q.cluster_id == r.journal.cluster_id.value || q.uid == r.journal.reseeded_by))
       continue;

@@ -29,8 +29,8 @@ bool needs_agent(const Observed& o, Task task) {
     return find_agent(o, task) != nullptr;
   const ReplicationState& state = o.replication;
   if (task == Task::kReplicate)
-    return follows_source(o) && (!o.source.state.is_drill() || PLANTED(kOperatorFollowsDrill));
-  if (state.is_drill() || cluster.journal.gate == Gate::kUntilChecked) return false;
+    return follows_source(o) && (!o.source.state.is_test_data() || PLANTED(kOperatorFollowsDrill));
+  if (state.is_test_data() || cluster.journal.gate == Gate::kUntilChecked) return false;
   if (task == Task::kFence)
     return state.role == Role::kPrimary && state.forced && cluster.source == SourceKind::kCluster &&
            state.timelines.size() > 1 && state.timelines.end()[-2] == cluster.journal.lost_timeline;
@@ -62,9 +62,9 @@ std::optional<Condition> replication_condition(const Observed& o) {
     return Condition{"Replicating", Truth::kFalse, reason, text};
   };
   const Journal& journal = o.cluster.journal;
-  if (state.is_drill() && state.role == Role::kPrimary)
+  if (state.is_test_data() && state.role == Role::kPrimary)
     return problem("Drill", "this cluster is the copy of a drill, and follows no source. " + reseed_advice(o.cluster));
-  if (journal.gate == Gate::kUntilStandby && state.role == Role::kPrimary && state.revision > 1)
+  if (journal.gate == Gate::kUntilStandby && state.role == Role::kPrimary && state.has_keys())
     return problem("NotEmpty",
                    "a client wrote to this cluster before it became a standby. " + reseed_advice(o.cluster));
   if (!follows_source(o)) {
@@ -76,7 +76,7 @@ std::optional<Condition> replication_condition(const Observed& o) {
       return problem("SourceNotDemoted",
                      "the former primary may still accept writes, because it cannot be demoted through its archive. "
                      "Make sure that it is stopped and is not created again, and then remove spec.replication");
-    if (!o.cluster.starts_as_standby || state.ancestry.size() > 1 || state.timelines.size() > 1 ||
+    if (!o.cluster.starts_as_standby || state.ancestry.parent() != 0 || state.timelines.size() > 1 ||
         journal.source_checks != 0 || journal.gate != Gate::kOpen)
       return std::nullopt;
     return problem("NotEmpty", "this cluster is a primary with its own data. " + reseed_advice(o.cluster) +
@@ -87,12 +87,18 @@ std::optional<Condition> replication_condition(const Observed& o) {
   if (o.cluster.source == SourceKind::kNone)
     return problem("NoSource", "this cluster rejects writes: set spec.replication.source to the primary");
   const std::string details = agent_details(o, Task::kReplicate);
+  if (has_diverged(o) && fairlead::relate(state.position(), o.source.state.position()) == Relation::kUnrelated)
+    return problem(
+        "Diverged",
+        "the source has unrelated data. If it has started empty after a loss, this cluster may have the only "
+        "copy: keep it by stopping the source and running kubectl fairlead promote. " +
+            reseed_advice(o.cluster));
   if (has_diverged(o))
     return problem("Diverged",
                    "the source was restored, or replaced this cluster in a forced promotion, so their "
                    "histories differ. " +
                        reseed_advice(o.cluster));
-  if (o.source.state.is_drill()) return problem("SourceIsDrill", "the source is the copy of a drill");
+  if (o.source.state.is_test_data()) return problem("SourceIsDrill", "the source is the copy of a drill");
   if (const SourceCertificate& c = o.source.certificate; c.ends_ms != 0 && o.now_ms >= c.ends_ms)
     return problem("CertificateExpired", c.description + " expired at " + c.ends);
   if (state.role == Role::kDemoted) return problem("Demoted", "waiting to follow the new primary; " + details);
@@ -133,7 +139,7 @@ bool follows_source(const Observed& o) {
   if (state.role != Role::kPrimary || journal.gate == Gate::kUntilStandby) return true;
   // The role was never decided if an earlier release created the cluster, or if spec.replication was added later.
   const bool may_follow = journal.seeded || (o.cluster.starts_as_standby && journal.source_checks == 0);
-  return may_follow && journal.gate == Gate::kOpen && o.cluster.source != SourceKind::kNone && state.revision <= 1 &&
+  return may_follow && journal.gate == Gate::kOpen && o.cluster.source != SourceKind::kNone && !state.has_keys() &&
          state.timelines.size() <= 1;
 }
 
@@ -151,7 +157,7 @@ void reconcile_agents(Round& r) {
     if (!needs_agent(r.o, task) || find_agent(r.o, task) != nullptr) continue;
     // An archiver would mark backups as abandoned that are ahead of the adopted volumes, before they are reported.
     if (task == Task::kArchive && !r.journal.founding_uid.empty() && store_is_unchecked(r.cluster) &&
-        r.journal.store_check.attempts == 0)
+        r.journal.store_search.attempts == 0)
       continue;
     std::string others = r.cluster.uid;  // The name must differ from that of a pod on an unreachable node.
     for (const Agent& agent : r.o.agents) others += agent.pod.uid;
@@ -170,7 +176,8 @@ void report_agents(const Observed& o, Report& report) {
   if (hibernated(o.cluster.journal) || o.cluster.terminating) return;
   if (std::optional<Condition> condition = replication_condition(o)) report.conditions.push_back(*std::move(condition));
   if (std::optional<Condition> condition = pair_condition(o)) report.conditions.push_back(*std::move(condition));
-  if (!o.cluster.archives || o.replication.is_drill() || (follows_source(o) && !needs_agent(o, Task::kArchive))) return;
+  if (!o.cluster.archives || o.replication.is_test_data() || (follows_source(o) && !needs_agent(o, Task::kArchive)))
+    return;
   report.archive = o.archive;
   report.conditions.push_back(archive_condition(o));
 }

@@ -27,7 +27,7 @@ Condition protection_of_primary(const Observed& o) {
     return pair_is(Truth::kFalse, "NoStandby", "this cluster has no standby: " + why);
   };
   if (o.source.is_etcd) return no_standby("its source is etcd. After a migration, remove spec.replication");
-  if (source.is_drill())
+  if (source.is_test_data())
     return no_standby("the source is the copy of a drill. End the drill with kubectl fairlead reseed");
   if (source.role == Role::kPrimary && has_data(source))
     return no_standby("the source waits for a decision about its data");
@@ -46,12 +46,12 @@ Condition protection_of_primary(const Observed& o) {
 bool source_accepts_writes(const Observed& o) {
   const ReplicationState& source = o.source.state;
   return has_source_cluster(o) && o.source.answered && source.role == Role::kPrimary && !source.gated &&
-         !source.is_drill();
+         !source.is_test_data();
 }
 
 bool has_two_primaries(const Observed& o) {
   const ReplicationState& own = o.replication;
-  return source_accepts_writes(o) && own.role == Role::kPrimary && !own.is_drill() && !follows_source(o) &&
+  return source_accepts_writes(o) && own.role == Role::kPrimary && !own.is_test_data() && !follows_source(o) &&
          o.cluster.journal.gate == Gate::kOpen;
 }
 
@@ -69,7 +69,7 @@ std::optional<Condition> pair_condition(const Observed& o) {
   const ReplicationState& own = o.replication;
   if (own.role == Role::kUnknown || o.cluster.journal.gate == Gate::kUntilChecked)
     return pair_is(Truth::kUnknown, "RoleUnknown", "the role of this cluster is not known yet");
-  if (own.is_drill())
+  if (own.is_test_data())
     return pair_is(Truth::kFalse, "Drill", "this cluster is the copy of a drill, so its source has no standby");
   if (!follows_source(o)) return protection_of_primary(o);
   if (!source_accepts_writes(o))

@@ -58,7 +58,7 @@ void begin_reseed(Round& r, const Request* request) {
   begin_new_cluster(next, first, r.cluster.name + "-" + r.cluster.uid + "-" + std::to_string(next.operations + 1));
   // Any other data may have writes that the source lacks, so its volumes are retained.
   for (FormerMember& f : next.former) {
-    if (!r.o.replication.is_drill() || find_journal_member(r.journal, f.name) == nullptr) continue;
+    if (!r.o.replication.is_test_data() || find_journal_member(r.journal, f.name) == nullptr) continue;
     f.keep_volume = false;
     f.scratch = true;
   }
@@ -68,7 +68,7 @@ void begin_reseed(Round& r, const Request* request) {
   next.ancestry.clear();
   next.lost_timeline = 0;
   // The user gives up what the members have, but not the writes that only the store has.
-  for (Snapshot* backup : {&next.store_check.found, &next.store_check.lost})
+  for (Snapshot* backup : {&next.candidates[Candidate::kEarlier], &next.candidates[Candidate::kLost]})
     if (!all_data_lost(r.o) && !(r.journal.seeded && lacks_writes_of(r.o.replication, *backup))) *backup = {};
   if (!next.credential.empty()) next.credential = kNoCredentialYet;
   r.write(std::move(next), "Reseeding",

@@ -34,11 +34,11 @@ TaskState after_promotion(const Observed& o, const Request& q) {
     return {Progress::kFailed, "Superseded", "a promotion has already happened; " + now};
   if (state.role != Role::kPrimary || named + 2 != state.timelines.end())
     return {Progress::kDone, "Superseded", "nothing was done, because a promotion has already happened; " + now};
-  if (state.is_drill() != (q.kind == RequestKind::kDrill))
-    return {
-        Progress::kFailed, "Superseded",
-        state.is_drill() ? "the cluster was promoted for a drill" : "the cluster was promoted, but not for a drill"};
-  if (state.is_drill())
+  const bool was_drill = !state.ancestry.empty() && state.ancestry.own().origin == Origin::kDrill;
+  if (was_drill != (q.kind == RequestKind::kDrill))
+    return {Progress::kFailed, "Superseded",
+            was_drill ? "the cluster was promoted for a drill" : "the cluster was promoted, but not for a drill"};
+  if (was_drill)
     return {
         Progress::kDone, "DrillStarted",
         "this cluster accepts writes for a test, and its source has no standby until you end the drill with kubectl "

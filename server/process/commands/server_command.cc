@@ -92,6 +92,7 @@ class ServerProcess {
     tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
     w_.net = tls_net_.get();
     ASSIGN_OR_RETURN(node::Config config, node_config(options_));
+    config.start_as_standby = options_.fairlead_start_as_standby;
     // Validate all flags and addresses before writing to the disk.
     ASSIGN_OR_RETURN(settings_.auto_compaction,
                      node::parse_auto_compaction(options_.auto_compaction_mode, options_.auto_compaction_retention));

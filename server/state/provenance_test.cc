@@ -1,37 +1,17 @@
-#include "server/state/ancestry.h"
+#include "server/state/provenance.h"
 
 #include <gtest/gtest.h>
 
 namespace fairlead::state {
 namespace {
 
-TEST(Ancestry, TheEncodingIsStable) {
+TEST(Provenance, TheEncodingIsStable) {
   const Provenance provenance{{{7, Origin::kCreated, 0, 0, 1}, {8, Origin::kRestore, 5, 300, 2}}, 9, 5};
   const std::string bytes("\x09\x05\x00\x07\x01\x00\x00\x01\x08\x02\x05\xac\x02\x02", 14);
   EXPECT_EQ(encode_provenance(provenance), bytes);
   EXPECT_EQ(decode_provenance(bytes)->ancestry, provenance.ancestry);
   EXPECT_EQ(decode_provenance(bytes)->restored_hash, 9U);
   EXPECT_EQ(decode_provenance(bytes.substr(0, 13)).code(), Code::kDataLoss);
-}
-
-TEST(Ancestry, TheOldestTimelineIsDroppedAtTheLimit) {
-  Ancestry ancestry;
-  for (uint64_t id = 1; id <= kAncestryMax + 1; ++id) add_branch(ancestry, {id, Origin::kSwitchover});
-  EXPECT_EQ(ancestry.front().id, 2U);
-  EXPECT_EQ(*decode_ancestry(encode_ancestry(ancestry)), ancestry);
-  ancestry.emplace_back();
-  EXPECT_EQ(decode_ancestry(encode_ancestry(ancestry)).code(), Code::kDataLoss);
-}
-
-TEST(Ancestry, OnlyARestoreEndsADrill) {
-  Ancestry ancestry{{1, Origin::kCreated}};
-  EXPECT_FALSE(is_drill(ancestry));
-  for (const Origin origin : {Origin::kDrill, Origin::kQuorumRecovery, Origin::kSwitchover, Origin::kForcedPromotion}) {
-    add_branch(ancestry, {ancestry.size() + 1, origin});
-    EXPECT_TRUE(is_drill(ancestry));
-  }
-  add_branch(ancestry, {9, Origin::kRestore});
-  EXPECT_FALSE(is_drill(ancestry));
 }
 
 TEST(Readers, AreLimitedInNumberAndAge) {
