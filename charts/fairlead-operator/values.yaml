@@ -65,7 +65,7 @@ podMonitor:
   enabled: false
   labels: {}  # Must match the selector of your Prometheus.
 
-# Create alerts for overdue or failed backups, failed restore drills, and clusters that are stalled, are low on space,
+# Create alerts for overdue or failed backups, failed restore tests, and clusters that are stalled, are low on space,
 # or started empty although data of a previous cluster exists.
 prometheusRule:
   enabled: false

@@ -97,14 +97,14 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
+                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore test, which restores the backup into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              verifyEvery: {type: integer, format: int32, minimum: 1, description: "How often a restore drill runs if verify is Restore. With the value N, a drill tests the first backup and every Nth after it. After a failed drill, every backup is tested until a drill succeeds. Defaults to 1. A change takes effect with the next backup."}
+              verifyEvery: {type: integer, format: int32, minimum: 1, description: "How often a restore test runs if verify is Restore. With the value N, the first backup and every Nth after it are tested. After a failed test, every backup is tested until a test succeeds. Defaults to 1. A change takes effect with the next backup."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
-                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest valid backup is always kept. A backup is valid if it was saved and verified, and has passed its restore drill if it had one. If retention is unset, all backups are kept. A change takes effect immediately.
+                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest valid backup is always kept. A backup is valid if it was saved and verified, and has passed its restore test if it had one. If retention is unset, all backups are kept. A change takes effect immediately.
                 type: object
                 minProperties: 1
                 properties:
@@ -136,11 +136,11 @@ spec:
                     message: {type: string, maxLength: 32768}
               lastScheduleTime: {type: string, format: date-time, description: Scheduled time of the most recent backup.}
               nextScheduleTime: {type: string, format: date-time, description: Scheduled time of the next backup.}
-              lastSuccessfulTime: {type: string, format: date-time, description: Time of the newest valid backup. A backup that failed its restore drill does not count.}
+              lastSuccessfulTime: {type: string, format: date-time, description: Time of the newest valid backup. A backup that failed its restore test does not count.}
               runs: {type: integer, format: int64, description: Number of backups started.}
               backupsWithoutKey: {type: integer, format: int64, description: Number of backups whose encryption key is no longer in the Secret.}
               lastDrill:
-                description: Result of the most recent restore drill (a test restore of a backup into a temporary directory).
+                description: Result of the most recent restore test (a restore of a backup into a temporary directory).
                 type: object
                 properties:
                   backup: {type: string, maxLength: 63}

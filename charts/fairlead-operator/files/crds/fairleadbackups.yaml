@@ -85,7 +85,7 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore drill, which restores the backup into a temporary directory, and reports the key count and hash.
+                description: How the backup is verified. Checksum reads the backup back from the store and compares checksums. Restore also runs a restore test, which restores the backup into a temporary directory, and reports the key count and hash.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
@@ -96,7 +96,7 @@ spec:
             properties:
               observedGeneration: {type: integer, format: int64, minimum: 0, description: "The metadata.generation that this status reflects. It is 0 until the operator has written the status, so that tools such as Flux do not take a new object for finished."}
               conditions:
-                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after a restore drill.
+                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after a restore test.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
