@@ -332,6 +332,7 @@ class Administrator {
     pause(2 * kMinuteMs);
     const int64_t seconds = prng_.chance(0.7) ? 0 : 5;
     truth_.may_refuse |= seconds != 0;
+    truth_.was_copied = true;
     world_.bucket.copy(seconds);
   }
 

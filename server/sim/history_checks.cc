@@ -85,11 +85,14 @@ void HistoryChecker::expect_latest(const Restored& restored, const std::string& 
 // The administrator knows production's timeline. Among URLs, it has the last one, or, if the dates are wrong, the highest
 // revision.
 void HistoryChecker::follow_advice_on_latest(const Contents& contents, Status refusal) {
-  const uint64_t timeline = truth_.intended_timeline;
+  uint64_t timeline = truth_.intended_timeline;
   Result<Restored> restored = std::move(refusal);
-  const auto is_intended = [&](const std::vector<std::string>& words) { return words[0] == hex(timeline); };
-  if (std::ranges::any_of(choices_after(restored.status(), "--timeline"), is_intended))
-    restored = world_.restore(contents, {{.timeline = timeline}});
+  // The backup of a drill may have announced a switchover, before the new primary has a backup of its own.
+  for (const uint64_t known : {truth_.intended_timeline, truth_.production->timeline()}) {
+    const auto is_known = [&](const std::vector<std::string>& words) { return words[0] == hex(known); };
+    if (std::ranges::any_of(choices_after(restored.status(), "--timeline"), is_known))
+      restored = world_.restore(contents, {{.timeline = timeline = known}});
+  }
   if (const auto urls = choices_after(restored.status(), "pass the URL of one of these"); !urls.empty()) {
     if (!truth_.twins.empty() && truth_.twins[0]->timeline() != timeline) return;  // Only an ancestor has backups.
     const auto revision = [](const std::vector<std::string>& words) { return std::stoll(words[2]); };
@@ -133,6 +136,7 @@ void HistoryChecker::follow_advice_on_time(const Status& refusal, int64_t time_m
 void HistoryChecker::check_listing(const Contents& contents, const Generation& g) {
   const std::vector<Generation>& all = contents.archive.generations;
   if (g.base() == nullptr || !world_.bucket.unreadable.empty() || !truth_.twins.empty()) return;
+  if (truth_.was_copied && truth_.clock_was_wrong) return;  // Together they look like a reverted disk.
   const int64_t revision = prng_.between(g.first_revision(), g.last_revision());
   const Result<Restored> restored = world_.restore(contents, {{.revision = revision, .timeline = g.timeline}});
   if (!restored.is_ok() || restored->revision != revision)

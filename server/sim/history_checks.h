@@ -20,7 +20,7 @@ struct Truth {
   bool has_empty_rival = false;     // Production has restarted empty, and has not been restored yet.
   bool has_unrelated_data = false;  // It must be refused, because the user may mean the other cluster.
 
-  bool clock_was_wrong = false, pruned = false;
+  bool clock_was_wrong = false, pruned = false, was_copied = false;
 };
 
 class HistoryChecker {

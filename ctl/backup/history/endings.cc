@@ -59,9 +59,10 @@ bool other_was_not_confirmed_later(const Case& c) {
   return confirmed_ms <= c.inventory.confirmed_ms(c.timeline) || c.inventory.is_future(confirmed_ms);
 }
 
-// An idle primary is archived once a minute.
+// An idle primary is archived once a minute. Its clock may be behind, so the store's clock must not contradict the dates.
 bool was_not_silent_long_enough(const Case& c) {
   constexpr int64_t kSilenceMs = 150'000;
+  if (c.inventory.last_stored_at(c.timeline) > c.inventory.last_stored_at(c.other)) return true;
   return std::min(c.inventory.confirmed_ms(c.other), c.inventory.now_ms()) <=
          c.inventory.confirmed_ms(c.timeline) + kSilenceMs;
 }

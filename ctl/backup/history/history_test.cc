@@ -153,6 +153,9 @@ TEST_F(History, ALostPrimaryThatReturnedWithoutAWriteEndsAfterAWhile) {
   generation(2, 1005, 1009, 60, 130);
   EXPECT_EQ(choice(), "refused");
   items_.back().last_ms = 300'000;
+  items_.front().stored_at = 310;  // Its clock is behind.
+  EXPECT_EQ(choice(), "refused");
+  items_.front().stored_at = 100;
   EXPECT_EQ(choice(), "item1");
   items_.front().last_revision = 6;
   EXPECT_EQ(choice(), "refused");
